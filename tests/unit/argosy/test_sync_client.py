@@ -1,6 +1,7 @@
 """Test that the sync client has the asyncio client's methods, and what its thread does to errors and streams."""
 
 import asyncio
+import contextlib
 import inspect
 import itertools
 import threading
@@ -105,3 +106,38 @@ def test_a_call_from_a_callback_fails_instead_of_hanging(loop: LoopThread) -> No
 
     with pytest.raises(RuntimeError, match="in its own callbacks"):
         loop.run(nested())
+
+
+def test_closing_a_stream_drops_its_items_and_ends_its_source_even_after_the_loop(loop: LoopThread) -> None:
+    ended = []
+
+    async def source() -> AsyncIterator[int]:
+        try:
+            yield 1
+            yield 2
+            await asyncio.Event().wait()
+        finally:
+            ended.append(threading.current_thread().daemon)
+
+    first, second = SyncStream(loop, source()), SyncStream(loop, source())
+    assert next(first) == next(second) == 1
+    first.close()
+    assert (list(first), ended) == ([], [True])
+    task = second._prefetcher.task
+    loop.stop()
+    second.close()
+    loop.cancel(task)
+    assert (list(second), ended, loop.is_usable) == ([], [True] * 2, False)
+
+
+@pytest.mark.parametrize(("unpack", "count"), [(None, 512), (list, 4)])
+def test_fewer_messages_than_items_are_read_ahead(loop: LoopThread, unpack, count: int) -> None:
+    numbers = itertools.count()
+
+    async def source() -> AsyncIterator[list[int]]:
+        for number in numbers:
+            yield [number]
+
+    with contextlib.closing(SyncStream(loop, source(), unpack)):
+        loop.run(asyncio.sleep(0))
+        assert next(numbers) == count

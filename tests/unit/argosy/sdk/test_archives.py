@@ -66,3 +66,15 @@ def test_a_malformed_archive_or_a_hard_link_to_a_local_file_is_rejected(tmp_path
         with pytest.raises(ApiError, match="invalid tar archive"):
             archives.unpack(archive, "d", tmp_path / "out")
     assert os.listdir(tmp_path) == ["private"]
+
+
+@pytest.mark.parametrize("name", ["d/a/../b", "/d/a"])
+def test_an_odd_name_is_rejected_although_it_stays_inside(tmp_path: Path, name: str) -> None:
+    with pytest.raises(ApiError, match="leads out of"):
+        archives.unpack(archive_of((name, tarfile.REGTYPE, "")), name[: name.index("d") + 1], tmp_path)
+
+
+def test_a_sparse_file_and_a_link_to_itself_cannot_fill_the_disk_or_the_stack(tmp_path: Path) -> None:
+    assert archives.unpack(archive_of(("d", tarfile.GNUTYPE_SPARSE, "")), "d", tmp_path / "out") == ["d"]
+    with pytest.raises(ApiError, match="invalid tar archive"):
+        archives.unpack(archive_of(("d/a", tarfile.SYMTYPE, "a"), ("d/b", tarfile.LNKTYPE, "d/a")), "d", tmp_path)

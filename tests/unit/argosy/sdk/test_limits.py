@@ -13,6 +13,7 @@ import orjson
 import pytest
 
 from argosy import ApiError, Client
+from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import archives
 from argosy.sdk.pods import Pods
@@ -20,6 +21,8 @@ from argosy.sdk.transport.http_session import WebSocketPipe
 from argosy.streaming import remotecommand
 from argosy.tasks import background
 from tests.scene import scene, virtual_time
+from tests.unit.argosy.sdk.test_archives import archive_of
+from tests.unit.argosy.sdk.test_requests import rejection
 
 KIB = 1024
 MIB = 1024 * KIB
@@ -124,3 +127,66 @@ async def test_a_silent_websocket_gets_longer_if_its_pings_may_be_stuck_behind_i
     began_s = asyncio.get_running_loop().time()
     assert (await pipe.read(), pipe.is_closed_by_server) == (b"", False)
     assert asyncio.get_running_loop().time() - began_s == pytest.approx(waited_s)
+
+
+def exits(code: int, stdout: bytes = b"") -> list[pb.ExecFrame]:
+    status = pb.ExecFrame(channel=remotecommand.ERROR_CHANNEL, data=orjson.dumps(remotecommand.exit_status(code)))
+    return [pb.ExecFrame(channel=1, data=stdout), status if code else SUCCESS]
+
+
+def running(monkeypatch: pytest.MonkeyPatch, *outcomes: list | Exception) -> tuple[Pods, list[tuple[str, bool]]]:
+    """Return pods whose commands have these outcomes, and the list of each command and whether it had stdin."""
+
+    async def stream(_method: str, frames: AsyncIterator[bytes], **_: object) -> AsyncIterator[bytes]:
+        options = orjson.loads(pb.ExecFrame.FromString(await anext(frames)).start.options_json)
+        commands.append((" ".join(options["command"]), options["stdin"]))
+        if isinstance(outcome := outcomes[len(commands) - 1], Exception):
+            raise outcome
+        for message in outcome:
+            yield message.SerializeToString()
+
+    commands = []
+    monkeypatch.setattr(asyncio, "to_thread", lambda work, *arguments: asyncio.sleep(0, work(*arguments)))
+    return pods_with(stream), commands
+
+
+@scene(virtual_time)
+async def test_an_upload_goes_on_without_the_test_program_but_not_without_permission(
+    *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    failures = [rejection(errors.status_error(code, "", "no")) for code in (500, 403, 503)]
+    pods, commands = running(monkeypatch, failures[0], exits(1), *failures[1:])
+    for message in ("it printed no message", "no", "no"):
+        with pytest.raises(ApiError, match=f"{message}$"):
+            await pods.copy_to("a", tmp_path, "new")
+    assert commands == [("test -d new", False), ("tar -xmf - -C .", True), *[("test -d new", False)] * 2]
+
+
+@scene(virtual_time)
+async def test_a_download_follows_a_link_once_and_names_what_it_cannot_copy(
+    *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fifo = exits(0, archive_of(("./a", tarfile.FIFOTYPE, "")).getvalue())
+    root = exits(0, archive_of(("./" + "x" * 9999, tarfile.FIFOTYPE, "")).getvalue())
+    pods, commands = running(monkeypatch, fifo, fifo, root)
+    with pytest.raises(ApiError, match="neither a regular file nor a directory"):
+        await pods.copy_from("a", "/run/a", tmp_path)
+    monkeypatch.setattr(Path, "resolve", lambda path: path)  # The name is too long for the file system.
+    with pytest.warns(UserWarning, match="not copied: './x{4093}[^x]") as caught:
+        assert await pods.copy_from("a", "/", tmp_path) == tmp_path
+    assert caught[0].filename == __file__
+    assert commands == [
+        ("tar -cf - -C /run ./a", False),
+        ("tar -chf - -C /run ./a", False),
+        ("tar -cf - -C / ./.", False),
+    ]
+
+
+@scene(virtual_time)
+async def test_a_process_has_no_input_by_default_and_drops_what_follows_its_end(*, monkeypatch) -> None:
+    pods, commands = running(monkeypatch, rejection(errors.bad_request("no")))
+    async with pods.open_exec("a", ["cat"]) as process:
+        with pytest.raises(ApiError, match="no"):
+            await anext(aiter(process))
+        await asyncio.wait_for(process.write(bytes(2 * MIB)), 1)
+    assert commands == [("cat", False)]

@@ -1,6 +1,7 @@
 """Tests how responses are read: their errors, their conditions and the values at a path."""
 
 import dataclasses
+import math
 
 import pytest
 
@@ -13,6 +14,7 @@ from argosy.sdk.results import initial_events_bookmark, page_from_json
 from argosy.sdk.transport.lazy_pages import LazyPage
 from argosy.sdk.watch import build_wait_target
 from argosy.sdk.writing import partial_objects
+from argosy.sdk.writing.encoding import encode_json
 
 
 def test_an_error_without_a_status_gets_the_reason_of_its_code() -> None:
@@ -148,3 +150,38 @@ def test_applying_only_metadata_names_what_the_same_manager_would_lose(has_annot
     with pytest.raises(ApiError, match=f"would erase {lost}: ") as caught:
         partial_objects.check_apply(partial, {"metadata": {"managedFields": [*others, ours]}}, "me")
     assert caught.value.code == 400
+
+
+def test_a_status_keeps_its_details_and_a_bare_404_names_no_object() -> None:
+    error = status_error_of(429, b'{"kind": "Status", "details": {"name": "a"}}', "2")
+    assert (error.code, error.status["details"]) == (429, {"name": "a", "retryAfterSeconds": 2})
+    assert status_error_of(404, b"404 page not found\n", "").message.startswith("the server could not find")
+
+
+def test_a_lazy_page_keeps_the_kinds_of_its_items_and_rejects_broken_text() -> None:
+    page = LazyPage.parse(b'{"apiVersion": "v1", "kind": "PodList", "items": [{"kind": "Own"}, {}]}')
+    assert list(page.take_objects()) == [{"kind": "Own"}, {"apiVersion": "v1", "kind": "Pod"}]
+    assert list(page.take_objects()) == []
+    for body in (b'{"kind": "\xff"}', b'{"items": [{"a": "\xff"}]}'):
+        with pytest.raises(ApiError, match="not a JSON object"):
+            list(LazyPage.parse(body).take_objects())
+
+
+@pytest.mark.parametrize(
+    ("value", "problem"),
+    [
+        (math.nan, "the value is nan"),
+        ([1, "a", {"b": math.inf}, math.nan], r"\[2\].b is inf"),
+        ([math.nan, "a"], r"\[0\]"),
+    ],
+)
+def test_the_first_number_that_json_lacks_is_named(value: object, problem: str) -> None:
+    with pytest.raises(TypeError, match=f"^{problem}"):
+        encode_json(value)
+
+
+@pytest.mark.parametrize(("observed", "is_met"), [(1, False), (2, True), (3, True)])
+def test_a_condition_counts_from_the_current_generation_on(observed: int, is_met: bool) -> None:
+    conditions = [{"type": "Ready", "status": "True", "observedGeneration": observed}]
+    obj = {"metadata": {"generation": 2}, "status": {"conditions": conditions}}
+    assert build_wait_target("Ready", None, False).predicate(obj) == is_met

@@ -14,7 +14,9 @@ from argosy import ApiError, Client, Informer
 from argosy.client import SERVICE, STATUS_KEY
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
+from argosy.sdk import retries
 from argosy.sdk.raw_response import status_error_of
+from argosy.sdk.watch import Follower
 from argosy.simulation.core import virtual
 from argosy.wire.rpc import Code, RpcError
 from tests.scene import scene, virtual_time
@@ -210,3 +212,38 @@ async def test_wait_reports_only_what_it_knows(*, outcomes: list, message: str) 
 )
 def test_retry_after_counts_only_if_it_is_an_integer_as_in_client_go(header: str, delay_s: int) -> None:
     assert errors.retry_after_s(status_error_of(429, b"", header)) == delay_s
+
+
+@scene(virtual_time)
+async def test_follow_waits_as_long_as_the_server_requests_and_then_tolerates_its_start() -> None:
+    script = Script(LIST, (1, status(500, 20)), *[status(403)] * 4, EVENT, patience_s=0)
+    follower = Follower(script.pods, "", "", "", 99)
+    assert (await anext(follower.events(bookmarks=False))).object == orjson.loads(POD)
+    assert script.gaps_s("Watch") == [21, 0.2, 0.4, 0.8, 1.6]
+
+
+@scene(virtual_time)
+async def test_follow_reports_no_deletion_of_an_object_that_it_never_reported() -> None:
+    unknown = pb.WatchEvents(events=[pb.WatchEvent(type=pb.WatchEvent.DELETED, json=POD)]).SerializeToString()
+    event = await anext(Script(LIST, (unknown, EVENT)).pods.follow())
+    assert event.type.name == "ADDED"
+
+
+@pytest.mark.parametrize(
+    ("lasted_s", "error", "has_worked"),
+    [(0.99, None, False), (1, None, True), (9, errors.timeout("slow", 1), False), (9, errors.internal("odd"), True)],
+)
+def test_a_watch_has_worked_after_a_second_unless_it_only_waited(lasted_s: float, error, has_worked: bool) -> None:
+    assert retries.has_watch_worked(lasted_s, error) == has_worked
+
+
+def test_a_version_is_unavailable_by_code_or_by_reason() -> None:
+    codes = [(409, ""), (410, ""), (411, ""), (500, "Expired"), (500, "Gone")]
+    found = [retries.is_version_unavailable(errors.status_error(code, reason, "")) for code, reason in codes]
+    assert found == [False, True, False, True, True]
+
+
+def test_a_retry_may_end_exactly_at_the_deadline_and_a_timeout_always_backs_off() -> None:
+    attempts = retries.RequestRetries(10, 2, read=True)
+    assert [attempts.after_rejection(errors.too_many_requests("", 2), now_s) for now_s in (8, 8.5)] == [2, None]
+    assert attempts.after_no_response(errors.timeout("slow"), 0) == 0.1

@@ -45,3 +45,12 @@ async def test_discovery_keeps_each_resources_names_and_reports_stale_versions()
         with pytest.raises(ApiError) as caught:
             await finding
         assert caught.value.code == 404
+
+
+@scene(virtual_time)
+async def test_a_server_without_aggregated_discovery_has_the_same_names_and_goes_on_after_a_failure() -> None:
+    zones = {"name": "zones", "kind": "Zone", "namespaced": False, "singularName": "area"}
+    groups = [{"name": "a.io", "versions": [{"version": name} for name in ("v3", "v2", "v1")]}]
+    responses = [{"versions": []}, {"groups": groups}, errors.unavailable("away"), *[{"resources": [zones]}] * 2]
+    found = await discovery.discover(Mock(get_raw=AsyncMock(side_effect=responses)))
+    assert found.resources == (discovery.ApiResource("a.io", "v2", "zones", "Zone", False, frozenset(), "area"),)

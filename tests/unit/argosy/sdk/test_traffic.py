@@ -1,12 +1,15 @@
 """Test detection of write bursts, and how long other work yields to them."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
+from argosy import Client
 from argosy.sdk.traffic import BURST_COOLDOWN_S, BURST_THRESHOLD_WRITES, MAX_LOW_PRIORITY_WRITES, WriteTracker
 from argosy.simulation.core import virtual
 from tests.rush import simulate_write_burst
+from tests.scene import scene, virtual_time
 
 
 @pytest.fixture(autouse=True)
@@ -74,3 +77,46 @@ def test_deferrable_writes_are_limited_and_do_not_count_as_a_burst() -> None:
         assert loop.time() - begun_s == pytest.approx(3)
 
     virtual.run(main())
+
+
+@scene(virtual_time)
+async def test_eight_writes_are_a_burst_that_ends_half_a_second_after_them() -> None:
+    traffic = WriteTracker()
+    for count, delay_s in [(7, 0), (8, 0.5), (7, 0), (20, 0.5)]:
+        for _ in range(count):
+            traffic.record_write_start()
+        for _ in range(count):
+            traffic.record_write_end()
+        assert await waited_s(traffic, 0.75) == delay_s
+
+
+@scene(virtual_time)
+async def test_a_low_priority_write_leaves_the_count_as_it_was() -> None:
+    traffic = WriteTracker()
+    async with traffic.low_priority_write():
+        for _ in range(8):
+            traffic.record_write_start()
+        assert not traffic.is_bursting
+        traffic.record_write_end()
+    assert not traffic.is_bursting
+    traffic.record_write_start()
+    assert traffic.is_bursting
+
+
+@pytest.mark.parametrize(("value", "delay_s"), [("0", 0), ("1", 0.5), ("yes", 0)])
+@scene(virtual_time)
+async def test_only_the_value_1_defers_writes(*, value: str, delay_s: float, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ARGOSY_DEFER_WRITES", value)
+    traffic = WriteTracker()
+    with simulate_write_burst(traffic):
+        assert await waited_s(traffic, 0.5) == delay_s
+
+
+@pytest.mark.parametrize(("verb", "is_burst"), [("get", False), ("delete", True)])
+@scene(virtual_time)
+async def test_a_client_counts_only_its_writes(*, verb: str, is_burst: bool) -> None:
+    client = Client(Mock(dial=lambda *_: Mock(unary=lambda *_, **__: asyncio.sleep(1, {}))), ["api"])
+    await asyncio.gather(*(getattr(client.pods, verb)("a") for _ in range(8)))
+    assert client.traffic.is_bursting == is_burst
+    await asyncio.sleep(1)
+    assert not client.traffic.is_bursting
