@@ -6,6 +6,8 @@ import pytest
 from aiohttp import web
 
 from argosy import CustomResource, Operator, Watch
+from argosy.operators import manifests
+from argosy.operators.operator import declaration_of
 from tests.scene import scene
 from tests.unit.argosy.operators.test_manifests import Base, grants
 from tests.unit.argosy.sdk.kubeconfigs import encoded, kubeconfig, write
@@ -84,3 +86,45 @@ async def test_an_unstated_scope_is_cluster_wide_only_if_the_cluster_says_so(
     assert [await granted_in() for _ in range(3)] == [["*"], ["shop"], ["shop"]]
     write(server.directory, kubeconfig(cluster, None) | {"current-context": "absent"})
     assert await granted_in() == ["shop"]
+
+
+class Sibling(CustomResource, group="their.test", version="v1"): ...
+
+
+class Disowned(Ours, version="v2", kind="Ours", owns_crd=False): ...
+
+
+@pytest.mark.parametrize(
+    ("reconciled", "admitted", "kinds"),
+    [
+        (None, Unsaid, ["Unsaid"]),
+        (Ours, Unsaid, ["Ours"]),
+        (Unsaid, Sibling, ["Unsaid", "Sibling"]),
+        ("pods", Ours, ["Ours"]),
+    ],
+)
+def test_a_class_with_a_webhook_is_installed_if_its_group_is_the_operators(reconciled, admitted, kinds: list) -> None:
+    operator = Operator("op", [type("Things", (Base,), {"resource": reconciled})] if reconciled else [])
+    operator.validate(admitted)(print)
+    assert [model.definition.kind for model in declaration_of(operator).own_models()] == kinds
+
+
+def test_the_versions_of_a_resource_must_agree_on_who_owns_it() -> None:
+    with pytest.raises(ValueError, match="Ours would install the CRD"):
+        installed(Ours, Disowned)
+
+
+def test_a_warning_points_at_the_call_for_manifests_and_says_where_access_is_allowed(monkeypatch) -> None:
+    monkeypatch.setattr(manifests, "_discover_scopes", lambda _: {"wides.a.test": False, "narrows.a.test": True})
+    watches = ("wides.v1.a.test", "narrows.v1.a.test", "others.v1.a.test")
+    operator = Operator(
+        "op", [type("Things", (Base,), {"resource": Unsaid, "watches": watches})], namespaces=["shop"]
+    )
+    with pytest.warns(UserWarning) as caught:
+        operator.manifests()
+    assert {each.filename for each in caught} == {__file__}
+    assert [str(each.message).partition(".test ")[2].partition(". ")[0] for each in caught[1:]] == [
+        "was read from the current cluster, so these manifests allow it cluster-wide",
+        "was read from the current cluster, so these manifests allow it only in the watched namespaces",
+        "is unknown, so these manifests allow it only in the watched namespaces",
+    ]

@@ -96,3 +96,38 @@ def test_a_namespace_that_the_user_chose_is_not_among_the_manifests() -> None:
 def test_a_mistake_in_a_reconciler_is_named(attributes: dict, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         Operator("op", [type("Wrong", (Base,), attributes)])
+
+
+@pytest.mark.parametrize(
+    ("attributes", "granted"),
+    [
+        ({"resource": Foreign}, {"* foreigns: get list watch"}),
+        ({"resource": "nodes", "former_finalizers": ("a.test/old",)}, {"* nodes: get list watch patch"}),
+        ({"resource": "zones.v1.a.test"}, {"* zones: get list watch", "* zones/status: patch"}),
+    ],
+)
+def test_a_reconciler_may_write_only_the_status_and_finalizers_that_it_has(attributes: dict, granted: set) -> None:
+    found = grants(Operator("op", [type("Things", (Base,), attributes)], crds=[]).manifests())
+    assert {each for each in found if "leases" not in each and "events" not in each} == granted
+
+
+def test_every_plain_controller_may_write_the_status_of_only_custom_resources() -> None:
+    resources = {"services": "", "zones": "a.test"}
+    controllers = [
+        type("Plain", (Controller,), {"watches": (), "writes": (ResourceName(group, "v1", plural),)})
+        for plural, group in resources.items()
+    ]
+    found = grants(Operator("op", controllers).manifests())
+    assert {each for each in found if "/" in each} == {"* zones/status: update patch"}
+
+
+def test_an_operator_without_webhooks_gets_only_its_account_roles_and_deployment() -> None:
+    objects = Operator("op").manifests(image="own:1", watch_namespaces=["shop"])
+    assert [each["kind"] for each in objects] == ["Namespace", "ServiceAccount", "Role", "RoleBinding", "Deployment"]
+    assert all(each["metadata"]["labels"] == {"app.kubernetes.io/name": "op"} for each in objects)
+    (container,) = objects[-1]["spec"]["template"]["spec"]["containers"]
+    assert (container["image"], container["args"][1:], "lifecycle" in container) == (
+        "own:1",
+        ["--watch-namespace=shop"],
+        False,
+    )
