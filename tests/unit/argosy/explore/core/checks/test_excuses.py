@@ -160,3 +160,78 @@ def test_work_is_attributed_to_its_own_step() -> None:
     calls = [Call(0, "get", APP), Call(1, "patch", APP, is_change=True)]
     trace = trace_of(calls=calls, effects=[Effect("deleted", 1, ref("Pod", "a")), Effect("rolled out", 1, APP)])
     assert [clean_run.describe_work(trace, step) for step in range(3)] == ["", "updates App; deletes Pod", ""]
+
+
+def test_every_rejection_is_judged_whatever_was_excused_before_it() -> None:
+    denial = replace(REJECTED, code=403, message='User "op" cannot do that')
+    calls = [
+        replace(denial, verb="list", target=ref("Namespace", "")),
+        replace(REJECTED, verb="create", target=ref("Service", "web")),
+        denial,
+        replace(denial, verb="list", target=ref("Pod", "")),
+        replace(denial, target=ref("Namespace", "a")),
+        replace(REJECTED, verb="create", target=ref("Service", "absent")),
+    ]
+    later = [Call(2, "patch", APP, code=399), Call(2, "list", ref("Pod", ""), code=400)]
+    trace = replace(trace_of(calls=later), user_agent="kopf/1")
+    found = clean_run.find_rejections(trace, calls, {ref("Service", "web"): {"status": {"phase": "Failed"}}})
+    assert [f"{each.fault} {each.target.kind}" for each in found] == [
+        "denied Pod",
+        "denied Namespace",
+        "rejected Service",
+    ]
+
+
+def test_an_error_status_counts_only_in_a_custom_resource_that_the_operator_changed() -> None:
+    objects = {
+        ref(kind, name): {"status": {"phase": "Failed"}} for kind, name in [("App", "a"), ("App", "b"), ("Pod", "b")]
+    }
+    calls = [Call(1, "patch", target, is_change=target.name == "b") for target in objects]
+    assert [each.target for each in clean_run.find_problems(trace_of(calls=calls), 1, objects)] == [ref("App", "b")]
+
+
+@pytest.mark.parametrize(
+    ("fault", "verb", "is_probe"), [("denied", "list", True), ("denied", "patch", False), ("rejected", "list", False)]
+)
+def test_after_the_start_only_a_denied_read_is_a_probe(fault: str, verb: str, is_probe: bool) -> None:
+    assert clean_run.are_probes([clean_run.Problem(fault, APP, "", verb)], trace_of([]).steps[1], []) == is_probe
+
+
+def test_doubts_come_from_the_last_clean_run_and_only_three_are_listed() -> None:
+    apps = [make("App", name, status={"phase": "Failed", "message": "not found"}) for name in "abcd"]
+    blocked = trace_of(apps, calls=[Call(1, "patch", ref_of(obj), is_change=True) for obj in apps])
+    fine = trace_of([])
+    for traces, doubts, count in [([fine, fine, blocked], 3, 0), ([blocked, fine, fine], 0, 4)]:
+        baseline = Baseline(traces)
+        assert (len(clean_run.find_clean_doubts(baseline)), len(clean_run.list_blocked(baseline))) == (doubts, count)
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_terminating_input_is_harmed_like_a_deleted_one(is_deleted: bool) -> None:
+    old = [make("Service", "web"), app()]
+    trace = replace(trace_of(old), edits=[Edit("create", 1, APP, {})])
+    leaving = {"deletionTimestamp": "now"} if is_deleted else {}
+    new = {ref_of(obj): obj | {"metadata": obj["metadata"] | leaving} for obj in old}
+    found = find_harm(dict(trace.steps[1].objects), new, Baseline([trace]), trace)
+    assert [problem.detail for problem in found] == ["App default/web is deleted"] * is_deleted
+
+
+def test_an_unready_pod_of_a_stateful_set_blocks_its_rollout_but_a_ready_one_does_not() -> None:
+    ready = pod("a", ownerReferences=[{"kind": "StatefulSet", "controller": True}])
+    ready["status"] = {"conditions": [{"type": "Ready", "status": "True"}]}
+    assert unapplied([ready], [ready, pod("b")], [ready]) == ["b"]
+
+
+@pytest.mark.parametrize(
+    ("old", "wanted", "found"),
+    [
+        ({"spec": {"template": {"metadata": {"previous": 1}}}}, {}, []),
+        ({"spec": {"template": {"metadata": {"current": 1}}}}, {}, ["spec.template.metadata.current"]),
+        ({"data": {"previous": 1}}, {}, []),
+    ],
+)
+def test_only_untyped_fields_may_record_the_past(old: dict, wanted: dict, found: list) -> None:
+    assert (
+        unapplied([make("Service", "a", **old)], [make("Service", "a", **wanted)], [make("Service", "a", **old)])
+        == found
+    )
