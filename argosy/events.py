@@ -218,6 +218,7 @@ class EventRecorder:
 
     async def run(self) -> None:
         """Write queued Events until cancelled."""
+        self._wake.set()  # An earlier call may have been cancelled before it had emptied the queue.
         while True:
             await self._wake.wait()
             self._wake.clear()

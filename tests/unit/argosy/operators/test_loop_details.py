@@ -407,3 +407,13 @@ def test_a_status_without_any_usable_part_is_not_saved_as_empty() -> None:
 def test_records_that_threads_and_terms_share_are_read_only(record: type) -> None:
     with pytest.raises(dataclasses.FrozenInstanceError):
         setattr(object.__new__(record), dataclasses.fields(record)[0].name, None)
+
+
+@scene(virtual_time)
+async def test_the_events_behind_an_interrupted_write_are_flushed_when_a_term_ends() -> None:
+    async with World().running(Recording) as world:
+        world.fail = lambda _verb, _resource, obj: errors.unavailable("away") if obj["reason"] == "Retried" else None
+        for reason in ("Retried", "Queued"):
+            world.reconciler.event(world.widget, reason, "")
+        await asyncio.sleep(0.1)
+    assert [event["reason"] for event in world.all("events")] == ["Queued"]
