@@ -21,6 +21,8 @@ from tests.scene import scene, virtual_time
 from tests.unit.argosy.sdk.kubeconfigs import kubeconfig
 
 CONFIG = ServerConfig("https://api.test", ca=b"ca")
+LOCAL = kubeconfig({"server": "https://127.0.0.1:1"})
+"""A proxy in the environment, which would rule out gRPC, does not apply to loopback."""
 
 
 class Transports:
@@ -185,7 +187,7 @@ async def test_only_a_rejected_credential_is_worth_replacing(
 def test_a_clone_keeps_the_transport_unless_rest_is_preferred(
     transports: Transports, given: str, preferred: str, cloned: str
 ) -> None:
-    assert Client.connect(kubeconfig(), transport=given).clone(transport=preferred).transport == cloned
+    assert Client.connect(LOCAL, transport=given).clone(transport=preferred).transport == cloned
 
 
 @pytest.mark.parametrize(("transport", "paused_s"), [("grpc", 0.25), ("rest", 1)])
@@ -194,7 +196,7 @@ async def test_over_rest_another_response_does_not_end_a_pause_at_once(
     *, transport: str, paused_s: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(channel.ClusterChannel, "unary", AsyncMock(side_effect=[RpcError(Code.UNAVAILABLE, ""), {}]))
-    client = Client.connect(kubeconfig(), transport=transport, patience_s=0)
+    client = Client.connect(LOCAL, transport=transport, patience_s=0)
     with pytest.raises(ApiError):
         await client.pods.get("a")
     pausing = asyncio.create_task(client.pause(9))
