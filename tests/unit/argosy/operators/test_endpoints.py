@@ -97,6 +97,7 @@ async def test_a_webhook_is_registered_served_counted_and_withdrawn(*, monkeypat
     }
     await background.cancel_and_wait(running)
     assert api.all("validatingwebhookconfigurations") == []
+    assert operator._runtime.unready_reason() == "the webhooks have no certificate yet"
 
 
 @scene(virtual_time)

@@ -306,3 +306,10 @@ def test_a_waiting_condition_is_no_error_and_a_blocked_one_is() -> None:
 def test_records_that_runs_share_are_read_only(record: object) -> None:
     with pytest.raises(AttributeError, match="immutable"):
         setattr(record, record.__struct_fields__[0], None)
+
+
+def test_watch_faults_are_planned_from_the_first_clean_run() -> None:
+    busy = trace_of([], calls=[Call(1, "patch", POD, is_change=True)])
+    idle = trace_of([])
+    for traces, is_planned in [([busy, idle], True), ([idle, busy], False)]:
+        assert (Point("stall", 1, 1, resource="pods") in plan_points(Baseline(traces))) == is_planned

@@ -218,3 +218,9 @@ def test_a_number_that_is_not_finite_fails_a_mutation_or_conversion() -> None:
     webhooks.conversion(Two, Widget)(deny)
     response = asyncio.run(webhooks.convert({"desiredAPIVersion": "operators.test/v2", "objects": [STORED]}))
     assert "spec.copies is nan" in response["result"]["message"]
+
+
+def test_a_mutation_does_not_pair_rebuilt_items_in_order() -> None:
+    new = Farm(metadata=FARM["metadata"], spec=Pool(workers=[Worker(image=each) for each in "xy"]))
+    workers = patched(FARM, review("mutate", lambda _: new, FARM, None, Farm))["spec"]["workers"]
+    assert [each.get("id") for each in workers] == [None, None]

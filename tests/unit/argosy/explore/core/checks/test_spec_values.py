@@ -15,6 +15,8 @@ def vary(spec: dict, **schemas: dict) -> list[Change]:
         ("replicas", 0, {}, [1]),
         ("replicas", 15, {"multipleOf": 5, "maximum": 20}, [20, 10]),
         ("port", 81, {}, [82]),
+        ("web", {"replicas": 2}, {"required": ["replicas"]}, [3, 1]),
+        ("workers", {"port": 81}, {"required": ["port"]}, [82]),
         ("port", 80, {"maximum": 80}, [79]),
         ("mode", "b", {"enum": ["", "a", "b", "c", "d"]}, ["a", "c"]),
         ("level", "info", {}, ["debug"]),
