@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import importlib
 import os
 import signal
 import socket
@@ -49,6 +50,9 @@ def main() -> None:
         import uvloop
 
         from argosy.api_only.control_plane import ControlPlane
+
+        # The API server would import this later, and aiohttp would then read all of the system's CAs.
+        importlib.import_module("argosy.control_plane.apiserver.edges.rest.start")
     with socket.socket(fileno=os.dup(0)) as link:
         listening = socket.recv_fds(link, 16, 1)[1]
     if not listening:
