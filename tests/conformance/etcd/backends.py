@@ -6,21 +6,23 @@ import asyncio
 import contextlib
 import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
+from unittest import mock
 
 import pytest
 from google.protobuf.message import Message
 
 from argosy.etcd.local import InProcessEtcd
+from argosy.etcd.service import passwords
 from argosy.host import SeededRng, real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Channel, Network, RpcError, wait_ready
+from tests.conformance.etcd.member_process import CHEAP_SCRYPT_COST, MemberProcess, hash_passwords_cheaply
 from tests.ports import free_ports
 
 M = TypeVar("M", bound=Message)
@@ -136,7 +138,8 @@ class Backend:
             store = InProcessEtcd(real_host())
             server = await network.serve("10.0.0.1:2379", store.methods())
             channel = network.dial("10.0.0.1:2379")
-            await body(Api([channel], prefix))
+            with mock.patch.object(passwords, "_COST", CHEAP_SCRYPT_COST):
+                await body(Api([channel], prefix))
             await channel.close()
             store.close()
             await server.stop(0)
@@ -150,7 +153,9 @@ class Backend:
                 await channel.close()
 
 
-def start_argosy_etcd(folder: Path, count: int, *flags: str) -> tuple[list[subprocess.Popen[bytes]], list[str]]:
+def start_argosy_etcd(
+    folder: Path, count: int, *flags: str, prepare: Callable[[], None] | None = None
+) -> tuple[list[MemberProcess], list[str]]:
     ports = free_ports(2 * count)
     clients, peers = ports[:count], ports[count:]
     cluster = ",".join(f"m{at}=127.0.0.1:{port}" for at, port in enumerate(peers))
@@ -159,7 +164,7 @@ def start_argosy_etcd(folder: Path, count: int, *flags: str) -> tuple[list[subpr
         arguments = ["--name", f"m{at}", "--data-dir", str(folder / f"m{at}"), "--cluster-token", "conformance"]
         arguments += ["--listen-client", f"127.0.0.1:{clients[at]}", "--listen-peer", f"127.0.0.1:{peers[at]}"]
         arguments += ["--initial-cluster", cluster, "--log-level", "warning", *flags]
-        processes.append(subprocess.Popen([sys.executable, "-m", "etcd", *arguments]))
+        processes.append(MemberProcess(arguments, prepare=prepare))
     return processes, [f"127.0.0.1:{port}" for port in clients]
 
 
@@ -172,7 +177,7 @@ def start_debian_etcd(folder: Path) -> tuple[list[subprocess.Popen[bytes]], list
     arguments = ["--name", "peer", "--data-dir", str(folder / "peer"), "--log-level", "error"]
     arguments += ["--listen-client-urls", urls[0], "--advertise-client-urls", urls[0]]
     arguments += ["--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1]]
-    arguments += ["--initial-cluster", f"peer={urls[1]}"]
+    arguments += ["--initial-cluster", f"peer={urls[1]}", "--bcrypt-cost", "4"]
     return [subprocess.Popen([program, *arguments])], [f"127.0.0.1:{client}"]
 
 
@@ -195,7 +200,9 @@ def backend(name: str) -> Iterator[Backend]:
         if name == "etcd":
             processes, addresses = start_debian_etcd(Path(folder))
         else:
-            processes, addresses = start_argosy_etcd(Path(folder), 1 if name == "one" else 3)
+            processes, addresses = start_argosy_etcd(
+                Path(folder), 1 if name == "one" else 3, prepare=hash_passwords_cheaply
+            )
         try:
             asyncio.run(_until_serving(addresses))
             yield Backend(name, addresses)

@@ -2,8 +2,6 @@
 
 import asyncio
 import shutil
-import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -13,14 +11,9 @@ import pytest
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Channel, Code, RpcError, wait_ready
+from tests.conformance.etcd.member_process import MemberProcess, ignore_fsync
 from tests.ports import free_ports
 from tests.scene import real_time, scene
-
-LYING = """
-import runpy, argosy.host, argosy.etcd.storage.record_disk
-argosy.etcd.storage.record_disk.RecordingFile.datasync = lambda self: None
-runpy.run_module("etcd", run_name="__main__", alter_sys=True)
-"""
 
 
 class Members:
@@ -34,7 +27,7 @@ class Members:
         self.clients = dict(zip(self.names, free_ports(count), strict=True))
         self.peers = dict(zip(self.names, free_ports(count), strict=True))
         self.flags = flags
-        self.running: dict[str, subprocess.Popen[bytes]] = {}
+        self.running: dict[str, MemberProcess] = {}
 
     def start(self, name: str, *, record: bool = False, lies: bool = False, token: str = "crash") -> None:
         cluster = ",".join(f"{other}=127.0.0.1:{port}" for other, port in self.peers.items())
@@ -44,8 +37,7 @@ class Members:
         arguments += ["--log-level", "warning", "--log-file", str(self.log(name)), *self.flags]
         if record:
             arguments += ["--record-disk", str(self.folder / f"{name}.shadow")]
-        program = ["-c", LYING] if lies else ["-m", "etcd"]
-        self.running[name] = subprocess.Popen([sys.executable, *program, *arguments])
+        self.running[name] = MemberProcess(arguments, prepare=ignore_fsync if lies else None)
 
     def log(self, name: str) -> Path:
         return self.folder / f"{name}.log"

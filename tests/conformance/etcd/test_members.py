@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import os
+import asyncio
 import re
 import shutil
 import subprocess
@@ -15,10 +15,15 @@ from pathlib import Path
 import pytest
 
 from argosy.host import real_host
+from argosy.pb import etcd_pb2 as pb
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.pki import CertificateAuthority
+from argosy.wire.rpc import Channel, Tls, wait_ready
+from tests.conformance.etcd.member_process import MemberProcess
 from tests.ports import free_ports
 
 pytestmark = pytest.mark.skipif(shutil.which("etcdctl") is None, reason="Debian's etcd-client is not installed")
+WRITE_INTERVAL_S = 0.02
 
 
 class Members:
@@ -26,7 +31,7 @@ class Members:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.processes: dict[str, MemberProcess] = {}
         self.clients: dict[str, str] = {}
         self.authority = CertificateAuthority.create("test", real_host())
         (folder / "ca.crt").write_bytes(self.authority.certificate)
@@ -40,9 +45,7 @@ class Members:
     def start(self, name: str, *flags: str, environment: dict[str, str] | None = None) -> None:
         client = self.clients[name] = f"127.0.0.1:{free_ports(1)[0]}"
         arguments = ["--data-dir", str(self.folder / f"data-{name}"), "--listen-client", client, *self.issue(name)]
-        self.processes[name] = subprocess.Popen(
-            [sys.executable, "-m", "etcd", *arguments, *flags], env={**os.environ, **(environment or {})}
-        )
+        self.processes[name] = MemberProcess([*arguments, *flags], environment)
         self.ctl("endpoint", "health", at=name)
 
     def ctl(self, *arguments: str, at: str, patience_s: float = 20) -> str:
@@ -61,7 +64,7 @@ class Members:
             if result.returncode == 0:
                 return result.stdout
             assert time.monotonic() < deadline, result.stderr
-            time.sleep(0.1)
+            time.sleep(0.4)
 
     def id_of(self, name: str, at: str) -> str:
         return next(
@@ -84,18 +87,29 @@ def members(tmp_path: Path) -> Iterator[Members]:
         process.wait(20)
 
 
-def write(members: Members, at: dict[str, None], done: threading.Event, written: list[int]) -> None:
-    number = 0
-    while not done.is_set():
-        number += 1
-        members.ctl("put", f"k{number:05}", "v", at=next(iter(at)))
-        written.append(number)
+async def write(members: Members, at: dict[str, None], done: threading.Event, written: list[int]) -> None:
+    """Write numbered keys to the first member in `at` until `done` is set, retrying each until it succeeds."""
+    tls = Tls.load(*(str(members.folder / name) for name in ("ca.crt", "root.crt", "root.key")))
+    network = GrpcNetwork()
+    channels: dict[str, Channel] = {}
+    try:
+        while not done.is_set():
+            name, number = next(iter(at)), len(written) + 1
+            if name not in channels:
+                channels[name] = network.dial(members.clients[name], tls)
+            request = pb.PutRequest(key=b"k%05d" % number, value=b"v").SerializeToString()
+            await wait_ready(channels[name], "/etcdserverpb.KV/Put", request, timeout_s=20)
+            written.append(number)
+            await asyncio.sleep(WRITE_INTERVAL_S)
+    finally:
+        for channel in channels.values():
+            await channel.close()
 
 
 def test_membership_changes_under_load_lose_no_writes(members: Members) -> None:
     members.start("a", "--name", "a", "--listen-peer", f"127.0.0.1:{free_ports(1)[0]}")
     at, done, written = {"a": None}, threading.Event(), []
-    writer = threading.Thread(target=write, args=(members, at, done, written))
+    writer = threading.Thread(target=asyncio.run, args=(write(members, at, done, written),))
     writer.start()
     try:
         members.add("b", "a")
@@ -109,7 +123,7 @@ def test_membership_changes_under_load_lose_no_writes(members: Members) -> None:
         done.set()
         writer.join()
     keys = members.ctl("get", "k", "--prefix", "--keys-only", at="c").split()
-    assert keys == [f"k{number:05}" for number in written]
+    assert written and keys == [f"k{number:05}" for number in written]
     assert len(members.ctl("member", "list", at="c").splitlines()) == 1
 
 

@@ -16,13 +16,14 @@ import pytest
 from argosy.pb import etcd_pb2 as pb
 from tests.conformance.etcd import backends
 from tests.conformance.etcd.backends import Api, Backend
+from tests.conformance.etcd.member_process import MemberProcess
 
 pytestmark = [
     pytest.mark.peer,
     pytest.mark.skipif(shutil.which("etcdctl") is None, reason="Debian's etcd-client is not installed"),
     pytest.mark.skipif(shutil.which("etcd") is None, reason="Debian's etcd-server is not installed"),
 ]
-Start = Callable[[Path], tuple[list[subprocess.Popen[bytes]], list[str]]]
+Start = Callable[[Path], tuple[list[subprocess.Popen[bytes]] | list[MemberProcess], list[str]]]
 LEASE = 0x7A11
 
 

@@ -1,7 +1,6 @@
 """Tests that etcd's own client resumes a watch on another member when its member shuts down gracefully."""
 
 import shutil
-import signal
 import subprocess
 import threading
 from pathlib import Path
@@ -39,7 +38,7 @@ def test_a_watch_outlives_its_member(tmp_path: Path) -> None:
         members.start(third)
         put(members, third, "2")
         assert [watch.stdout.readline() for _ in range(3)] == ["PUT\n", "/k\n", "2\n"]
-        members.running[first].send_signal(signal.SIGTERM)
+        members.running[first].terminate()
         assert members.running[first].wait(20) == 0
         put(members, second, "3")
         assert [watch.stdout.readline() for _ in range(3)] == ["PUT\n", "/k\n", "3\n"]
