@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
@@ -33,10 +34,21 @@ def _key() -> str:
     return rsa.generate_private_key(65537, 2048).private_bytes(*form).decode()
 
 
+@functools.cache
+def _parse_keys_once() -> Any:
+    """Return a cached `RSASigner.from_string`. Each Google client parses the key, which takes 70 ms to validate."""
+    from google.auth.crypt import RSASigner
+
+    return functools.cache(RSASigner.from_string)
+
+
 @contextlib.contextmanager
 def run_fake_gce(folder: Path) -> Iterator[Gce]:
     cloud = Gce(folder / "key.json")
-    with serve_on_loopback(cloud.answer) as cloud.url:
+    with (
+        mock.patch("google.auth.crypt.RSASigner.from_string", _parse_keys_once()),
+        serve_on_loopback(cloud.answer) as cloud.url,
+    ):
         account = {"client_email": f"scaler@{PROJECT}.test", "token_uri": f"{cloud.url}/token", "project_id": PROJECT}
         cloud.key_file.write_text(json.dumps({"type": "service_account", "private_key": _key(), **account}))
         yield cloud
