@@ -53,7 +53,7 @@ BUGS = {
     "old-failure": Bug(
         "undid a user's resize", 30, {**NO_SIZE_CHECK, "clouds.changes.GroupChanges.dismiss_failure": returning(None)}
     ),
-    "stale-size": Bug("without a drain", 0, {"clouds.changes.GroupChanges._is_recent": returning(False)}),
+    "stale-size": Bug("without a drain", 12, {"clouds.changes.GroupChanges._is_recent": returning(False)}),
     "repair-stops-all": Bug("no node for pod", 1, {"nodes.controller.NodeAutoscaler._scale": scale_unless_repairing}),
     "deleted-are-unready": Bug(
         "no node for pod",
