@@ -425,7 +425,8 @@ def fake_api_response(path: str, pod: dict[str, Any]) -> dict[str, Any]:
 class Kubectl:
     def __init__(self, path: Any, binary: str, home: Path) -> None:
         self._start = [binary, "--server", path.url, "--certificate-authority", path.pki.ca, "--token", "t"]
-        self._environment = {"HOME": str(home), "PATH": "/usr/bin:/bin", "KUBECONFIG": "/dev/null"}
+        # Garbage collection takes a quarter of the CPU time of a short kubectl command.
+        self._environment = {"HOME": str(home), "PATH": "/usr/bin:/bin", "KUBECONFIG": "/dev/null", "GOGC": "off"}
 
     async def start(self, *words: str) -> asyncio.subprocess.Process:
         pipe = asyncio.subprocess.PIPE
