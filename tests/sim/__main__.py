@@ -80,7 +80,15 @@ def run_with_bug(seed: int, plant: str, trace: Trace | None = None) -> Outcome:
     if not plant:
         return run_seed(seed, trace)
     bug = planted_bugs.plant(plant)
-    return run_seed(seed, trace, bug.kinds, only_faults=bug.after_faults, parts=bug.parts)
+    return run_seed(
+        seed,
+        trace,
+        bug.kinds,
+        only_faults=bug.after_faults,
+        parts=bug.parts,
+        stop_at=bug.shows,
+        checks_watches_early=bug.checks_watches_early,
+    )
 
 
 def run_worker() -> int:

@@ -186,9 +186,15 @@ class Bug:
     parts: tuple[Callable[[World], Workload], ...] = ()
     """The workloads to run in addition to the Deployment."""
     seeds: Sequence[int] = range(1, 11)
-    """The seeds to try. At least one must detect the bug."""
+    """The seeds to try, of which at least one must detect the bug.
+
+    Each takes several CPU seconds, so put one that detects it first. `python -m tests.sim --seeds 1-10 --plant NAME`
+    shows which do.
+    """
     after_faults: int = 4
     """The number of faults after which the run ends."""
+    checks_watches_early: bool = True
+    """False if the watches would notice the bug first, and end the run before the check that `shows` is about."""
 
     def is_detected(self, outcome: Outcome) -> bool:
         return any(self.shows in violation for violation in outcome.violations)
@@ -197,13 +203,20 @@ class Bug:
 ALL: dict[str, Bug] = {
     "stock-truncation": Bug(stock_truncation, "the cluster is inconsistent", seeds=range(2, 12)),
     "lost-store-event": Bug(lost_store_event, "was told", seeds=range(2, 12)),
-    "lost-api-event": Bug(lost_api_event, "was told"),
+    "lost-api-event": Bug(lost_api_event, "was told", seeds=range(2, 12)),
     "repeated-store-event": Bug(repeated_store_event, "came after"),
     "early-acknowledgement": Bug(
-        early_acknowledgement, "acknowledged and lost", (faults.all_stores_crash,), seeds=range(2, 12)
+        early_acknowledgement,
+        "acknowledged and lost",
+        (faults.all_stores_crash,),
+        seeds=range(2, 12),
+        checks_watches_early=False,
     ),
     "lone-majority": Bug(
-        lone_majority, "acknowledged before", (faults.isolate_leader, faults.leader_crash), seeds=range(11, 21)
+        lone_majority,
+        "acknowledged before",
+        (faults.isolate_leader, faults.leader_crash),
+        seeds=(18, *range(11, 18), 19, 20),
     ),
     "unconfirmed-reads": Bug(unconfirmed_reads, "was acknowledged", (faults.isolate_leader,)),
     "no-pre-vote": Bug(no_pre_vote, "reached a majority", (faults.cut_leader_link,), seeds=range(2, 12)),
@@ -223,7 +236,7 @@ ALL: dict[str, Bug] = {
     "overlapping-runs": Bug(
         overlapping_runs, "run at the same time", parts=(CronJobWorkload,), seeds=range(2, 12), after_faults=5
     ),
-    "undrained-node": Bug(undrained_node, "which was there before", parts=WORKLOADS, seeds=range(0, 130, 13)),
+    "undrained-node": Bug(undrained_node, "which was there before", parts=WORKLOADS, seeds=range(52, 182, 13)),
 }
 
 

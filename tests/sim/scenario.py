@@ -18,6 +18,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import virtual
 from argosy.simulation.core.disk import SimDisk
+from argosy.tasks import background
 from tests.sim import checks, faults, preparation, remains
 from tests.sim.clients.readers import MemberClient, ReadHistory
 from tests.sim.clients.watchers import ApiWatcher, EtcdWatcher
@@ -209,6 +210,7 @@ class Scenario:
         self._chance = self.world.rng if only_faults else SeededRng(f"faults{seed}")
         self.book = WriteHistory()
         self.faults = 0
+        self.checks_watches_early = True
         world = self.world
         self._client: Client = world.client("checker")
         self._user = User(world)
@@ -281,6 +283,8 @@ class Scenario:
                 pending.append(asyncio.ensure_future(breaking))
                 if world.rng.random() < 0.7:
                     await pending[-1]
+                if self.checks_watches_early:
+                    self._check_watches_so_far()
             if not world.violations and loop.time() > 4 * DURATION_S:
                 world.violation(f"only {world.receipts.count} writes were acknowledged")
             if world.violations:
@@ -290,6 +294,12 @@ class Scenario:
         for user in using:
             user.cancel()
         await asyncio.gather(*using, return_exceptions=True)
+
+    def _check_watches_so_far(self) -> None:
+        """Report a lost event soon after it happens, before it shows as a cluster that does not converge."""
+        self.world.observe()
+        for watcher in self._watchers:
+            watcher.check(self.world.ledger, has_ended=False)
 
     async def _heal(self, writing: list[asyncio.Task[None]]) -> None:
         world = self.world
@@ -371,11 +381,15 @@ def run_seed(
     *,
     only_faults: int = 0,
     parts: tuple[Callable[[World], Workload], ...] | None = None,
+    stop_at: str = "",
+    checks_watches_early: bool = True,
 ) -> Outcome:
     """Run one seed to its end, or until a violation is found.
 
     With `only_faults`, the run ends once the cluster has recovered from that many faults, however few writes there
-    were. `parts` are the workloads to run besides the Deployment; by default the seed chooses them.
+    were. `parts` are the workloads to run besides the Deployment; by default the seed chooses them. With `stop_at`,
+    the run ends at the first violation that contains that text, without waiting for its faults to heal. Without
+    `checks_watches_early`, the watches are compared with the ledger only at the end, instead of after each fault too.
     """
     if parts is None:
         parts = () if seed % WORKLOADS_EVERY else WORKLOADS
@@ -385,7 +399,11 @@ def run_seed(
     async def main() -> tuple[Scenario, float]:
         trace.begin()
         scenario = Scenario(seed, trace, kinds, disks, only_faults, parts)
-        await scenario.run()
+        scenario.checks_watches_early = checks_watches_early
+        if stop_at:
+            await background.wait_first(scenario.run(), scenario.world.wait_for_violation(stop_at))
+        else:
+            await scenario.run()
         return scenario, asyncio.get_running_loop().time()
 
     scenario, virtual_s = virtual.run(main())

@@ -132,6 +132,7 @@ class World:
         self.runtimes: dict[str, FakeRuntime] = {}
         self.patience_s = PATIENCE_S
         self.violations: list[str] = []
+        self._violated = asyncio.Event()
         self.ledger = Ledger(self.violation)
         self.receipts = receipts.AcknowledgedWrites()
         self._leadership = LeadershipChecker(self._is_undisturbed, self.violation)
@@ -148,6 +149,13 @@ class World:
         if len(self.violations) < MAX_VIOLATIONS:
             self.trace.line(f"VIOLATION {text}")
             self.violations.append(text)
+            self._violated.set()
+
+    async def wait_for_violation(self, text: str) -> None:
+        """Wait until a violation that contains `text` has been reported."""
+        while not any(text in violation for violation in self.violations):
+            self._violated.clear()
+            await self._violated.wait()
 
     def client(self, name: str, apis: tuple[str, ...] = ()) -> Client:
         """Return a client for the given API servers (default: all), in an order that depends on `name`."""

@@ -87,13 +87,13 @@ class EtcdWatcher:
     def behind(self, ledger: Ledger) -> bool:
         return self.next_revision <= ledger.revision
 
-    def check(self, ledger: Ledger) -> None:
+    def check(self, ledger: Ledger, *, has_ended: bool = True) -> None:
         expected = [
             (item.mod_revision, item.key, item.encoded)
             for item in ledger.items()
             if item.mod_revision not in self._gaps
         ]
-        _compare(self._world, self.name, expected, self._seen)
+        _compare(self._world, self.name, expected, self._seen, has_ended)
 
 
 class ApiWatcher:
@@ -155,7 +155,7 @@ class ApiWatcher:
         newest = max((item.mod_revision for item in ledger.items(self._prefix, self.revision)), default=0)
         return newest > self.revision
 
-    def check(self, ledger: Ledger) -> None:
+    def check(self, ledger: Ledger, *, has_ended: bool = True) -> None:
         """Check that every change in etcd was delivered once and in order, with the right event type and object."""
         if self._fields:
             return
@@ -173,16 +173,19 @@ class ApiWatcher:
             obj = orjson.loads(shown.value)
             obj["metadata"]["resourceVersion"] = str(item.mod_revision)
             expected.append((item.mod_revision, kind, obj))
-        _compare(self._world, self.name, expected, self._seen)
+        _compare(self._world, self.name, expected, self._seen, has_ended)
 
 
-def _compare(world: World, name: str, expected: Sequence[object], seen: Sequence[object]) -> None:
-    """Report the first difference between the expected and the received events as a violation."""
+def _compare(world: World, name: str, expected: Sequence[object], seen: Sequence[object], has_ended: bool) -> None:
+    """Report the first difference between the expected and the received events as a violation.
+
+    Until the run has ended, either list may be ahead of the other.
+    """
     for want, got in zip(expected, seen, strict=False):
         if want != got:
             world.violation(f"{name} was told {got} where the store has {want}")
             return
-    if len(expected) != len(seen):
+    if has_ended and len(expected) != len(seen):
         longer = expected if len(expected) > len(seen) else seen
         more = longer[min(len(expected), len(seen))]
         world.violation(f"{name} was told {len(seen)} changes of {len(expected)}; the next is {more}")
