@@ -20,6 +20,7 @@ from argosy.objects.types import JsonObject
 from tests.mutation_detector import MutationDetector
 from tests.programs import require_root
 from tests.soak import SOAKING
+from tests.unit.shared_objects import SHARED_OBJECTS
 
 settings.register_profile("soak", deadline=None, suppress_health_check=[HealthCheck.too_slow], max_examples=3000)
 settings.register_profile("few", settings.get_profile("soak"), max_examples=25, derandomize=True, database=None)
@@ -48,7 +49,7 @@ def tmp_path(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
 
 @pytest.fixture(autouse=True)
 def mutation_detector(monkeypatch: pytest.MonkeyPatch) -> Iterator[MutationDetector]:
-    """Fail the test if it mutates an object in an informer's cache."""
+    """Fail the test if it mutates an object in an informer's cache, or one that it shares with other tests."""
     detector, put = MutationDetector(), Cache.put
 
     def held(cache: Cache, key: str, obj: JsonObject) -> JsonObject | None:
@@ -57,6 +58,7 @@ def mutation_detector(monkeypatch: pytest.MonkeyPatch) -> Iterator[MutationDetec
 
     monkeypatch.setattr(Cache, "put", held)
     yield detector
+    assert SHARED_OBJECTS.drop_modified() == []
     assert detector.mutations() == []
 
 

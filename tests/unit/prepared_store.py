@@ -8,14 +8,30 @@ from collections.abc import Awaitable, Callable
 from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import User
+from argosy.control_plane.apiserver.state.storage import codec
 from argosy.etcd.local import InProcessEtcd
 from argosy.host import Host, SeededRng
 from argosy.objects import meta
 from argosy.wire.memory import MemoryNetwork
+from tests.unit.shared_objects import SHARED_OBJECTS
 
 STORE, API = "store:2379", "api:6444"
 Populate = Callable[[Client], Awaitable[None]]
+_PREPARED_JSON: dict[tuple[bytes, int], bytes] = {}
+"""The served JSON of each preloaded object, by its value and revision in etcd."""
+_decode_entry = CacheEntry.from_etcd_value
+
+
+def _decode_or_share_entry(key: str, value: bytes, revision: int) -> CacheEntry:
+    raw = _PREPARED_JSON.get((value, revision))
+    if raw is None:
+        return _decode_entry(key, value, revision)
+    return CacheEntry(key, revision, SHARED_OBJECTS.decode(raw), raw)
+
+
+CacheEntry.from_etcd_value = staticmethod(_decode_or_share_entry)  # type: ignore[method-assign]
 
 
 class PreparedStores:
@@ -32,6 +48,10 @@ class PreparedStores:
             prepared = await _set_up(Host(host.clock, SeededRng("prepared"), host.disk), self._populate)
             history = prepared.state_machine.history
             self._revision, self._versions = history.revision, list(history.capture().versions())
+            for item in history.current.values():
+                if item.value.startswith(b'{"apiVersion"'):
+                    raw = codec.insert_resource_version(item.value, item.mod_revision)
+                    _PREPARED_JSON[item.value, item.mod_revision] = raw
         store = InProcessEtcd(host)
         store.state_machine.history.load(self._revision, 0, self._versions)
         store.watch_hub.dispatch_changes()
