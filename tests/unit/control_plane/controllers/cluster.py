@@ -35,8 +35,14 @@ _signing_keys = functools.cache(pki.generate_signing_keys)
 
 
 class Cluster:
-    def __init__(self, host: Host, client: Client, network: MemoryNetwork, **options: Any) -> None:
-        """Create the cluster, passing `options` to its API servers."""
+    def __init__(
+        self, host: Host, client: Client, network: MemoryNetwork, polls: bool = False, **options: Any
+    ) -> None:
+        """Create the cluster, passing `options` to its API servers.
+
+        Only with `polls` do they probe etcd and manage APIServices, which is half of the work in an idle minute.
+        """
+        self._polls = polls
         self.host = host
         self.client = client
         self.network = network
@@ -54,7 +60,7 @@ class Cluster:
     async def start_api_server(self, address: str, user: User) -> Client:
         """Start another API server that treats every caller as `user`, and return a client for it."""
         config = ApiConfig(etcd_servers=("store:2379",), listen_grpc=(address,), **self._options)
-        server = ApiServer(config, self.host, self.network.host("api"), default_grpc_user=user)
+        server = ApiServer(config, self.host, self.network.host("api"), default_grpc_user=user, polls=self._polls)
         self.servers.append(asyncio.get_running_loop().create_task(server.run()))
         await server.ready.wait()
         return Client(self.network.host("one"), [address])

@@ -78,7 +78,7 @@ async def versions(cluster: Cluster) -> dict[str, str]:
     }
 
 
-@scene(run)
+@scene(run, polls=True)
 async def test_idle_cluster_gets_no_writes(cluster: Cluster) -> None:
     cluster.start_controllers("*", "-node-lifecycle-controller", cluster_cidr=("10.244.0.0/16",))
     await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}})

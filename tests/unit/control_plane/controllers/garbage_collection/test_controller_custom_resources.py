@@ -118,7 +118,7 @@ async def test_namespace_deletion_deletes_its_custom_resources(cluster: Cluster)
     assert await widgets(cluster, "short") == []
 
 
-@scene(run)
+@scene(run, polls=True)
 async def test_unavailable_group_is_rediscovered_with_backoff(cluster: Cluster) -> None:
     manager = cluster.start_controllers("garbage-collector-controller")
     await cluster.settle(2)
