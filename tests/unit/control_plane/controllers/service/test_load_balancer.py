@@ -95,8 +95,9 @@ class Lan:
         return [name for name, kernel in self.kernels.items() if address in kernel.now_held()]
 
     async def _watch(self) -> None:
+        addresses = list(load_balancer.AddressPool(POOL[0]))
         while True:
-            for address in load_balancer.AddressPool(POOL[0]):
+            for address in addresses:
                 assert len(self.holders(address)) <= 1, address
             await asyncio.sleep(0.01)
 
