@@ -25,7 +25,8 @@ async def put(client: EtcdClient) -> None:
 
 @scene(virtual_time)
 async def test_compaction_recovers_an_etcd_filled_by_old_revisions() -> None:
-    cluster = Cluster(1, quota_bytes=QUOTA)
+    # Heartbeats are most of the work in the idle quarter of an hour below.
+    cluster = Cluster(1, quota_bytes=QUOTA, heartbeat_interval_s=1)
     for name in NAMES:
         cluster.boot(name)
     await cluster.wait_for_convergence()
