@@ -6,6 +6,8 @@ Replay one with `.venv/bin/python -m tests.sim SEED`, or `pytest tests/sim/test_
 
 from __future__ import annotations
 
+import warnings
+
 import pytest
 
 from tests.sim import faults, planted_bugs
@@ -44,5 +46,10 @@ def test_replay(pool: Pool, seed: int) -> None:
 @pytest.mark.parametrize("bug", planted_bugs.ALL)
 def test_planted(pool: Pool, bug: str) -> None:
     """A planted bug is caught by one of its seeds."""
-    seen = (planted_bugs.ALL[bug].is_detected(pool.result(job)) for job in planted_bugs.jobs(bug))
-    assert any(seen), f"no seed notices {bug}"
+    jobs = planted_bugs.jobs(bug)
+    noticed = next((job for job in jobs if planted_bugs.ALL[bug].is_detected(pool.result(job))), None)
+    assert noticed is not None, f"no seed notices {bug}"
+    if noticed != jobs[0]:
+        warnings.warn(
+            f"earlier seeds no longer notice {bug}; put {noticed.seed} first to save CPU time", stacklevel=1
+        )
