@@ -16,7 +16,8 @@ def test_the_preloaded_modules_exist() -> None:
 
 @pytest.mark.parametrize("words", [["version"], ["status"], ["down", "--no-such-flag"]])
 def test_output_and_exit_code_are_those_of_the_program(words: list[str]) -> None:
-    options = {"environment": {"ARGOSY_CLUSTER": "no-such-cluster"}, "check": False}
+    # The error for a valid name would list the clusters of other tests, which come and go between the two commands.
+    options = {"environment": {"ARGOSY_CLUSTER": "Not_A_Name"}, "check": False}
     assert vars(run([*ARGOSY, *words], **options)) == vars(testing.run([*ARGOSY, *words], **options))
 
 
