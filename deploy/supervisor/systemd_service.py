@@ -17,6 +17,7 @@ import subprocess
 import sys
 from typing import Final
 
+from argosy.base import syscalls
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux import cgroup_moves, children
@@ -32,7 +33,7 @@ INTERRUPTED_START_TIMEOUT_S: Final = 20.0
 POLL_PERIOD_S: Final = 0.1
 
 
-class _StopRequested(BaseException):
+class _StopRequested(Exception):
     """systemd has sent SIGTERM."""
 
 
@@ -44,13 +45,13 @@ class SystemdService:
     def __init__(self, layout: Layout, notify_socket: str) -> None:
         self._layout = layout
         self._notify_socket = notify_socket
+        self._stop_fd = _open_stop_pipe()
 
     def run(self) -> int:
         """Run the cluster until its supervisor exits or systemd stops the unit, and return the exit code."""
         # This makes a supervisor that `argosy start` leaves behind our child, so that its exit code is known.
         children.become_subreaper()
         try:
-            signal.signal(signal.SIGTERM, _request_stop)
             return self._supervise()
         except _StopRequested:
             # `argosy service remove` deletes the unit file first, and leaves the cluster running.
@@ -70,13 +71,20 @@ class SystemdService:
             if is_ready:
                 break
             self._notify(f"The cluster is not ready yet. Checking again in {delay_s:g} s.")
-            if _wait_for_exit(supervisor, delay_s):
+            if self._wait_for_exit(supervisor.pidfd, delay_s):
                 return self._exit_code(supervisor)
             is_ready = self._start_cluster()
         not_ready = f"The cluster was not ready; see `argosy status{cluster_name_flag(self._layout.name)}`."
         self._notify("The cluster is running." if is_ready else not_ready)
-        _wait_for_exit(supervisor)
+        self._wait_for_exit(supervisor.pidfd)
         return self._exit_code(supervisor)
+
+    def _wait_for_exit(self, pidfd: int, timeout_s: float | None = None) -> bool:
+        """Return whether a process exited in time. Raises _StopRequested."""
+        ready = select.select([pidfd, self._stop_fd], [], [], timeout_s)[0]
+        if self._stop_fd in ready:
+            raise _StopRequested
+        return bool(ready)
 
     def _supervisor_pid(self) -> int:
         return systemd.supervisor_pid(self._layout)
@@ -86,11 +94,15 @@ class SystemdService:
         with subprocess.Popen(
             [*START_COMMAND, self._layout.name], env={**os.environ, "PYTHONUNBUFFERED": "1"}
         ) as command:
+            pidfd = syscalls.pidfd_open(command.pid)
             try:
-                return command.wait() == 0
+                self._wait_for_exit(pidfd)
             except _StopRequested:
                 command.kill()
                 raise
+            finally:
+                os.close(pidfd)
+            return command.wait() == 0
 
     def _claim_processes(self) -> None:
         """Move the cluster's processes into this unit's cgroup. Nodes stay in the cgroups that hold their limits."""
@@ -116,7 +128,7 @@ class SystemdService:
         supervisor = children.adopt_process(self._supervisor_pid())
         if supervisor is not None:
             supervisor.send_signal(signal.SIGTERM)
-            _wait_for_exit(supervisor)
+            select.select([supervisor.pidfd], [], [])
 
     def _notify(self, status: str) -> None:
         """Tell systemd that the unit has started, and what `systemctl status` should show (sd_notify(3))."""
@@ -125,13 +137,15 @@ class SystemdService:
             sock.sendto(f"READY=1\nSTATUS={status}".encode(), "\0" + address[1:] if address[0] == "@" else address)
 
 
-def _request_stop(*_: object) -> None:
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    raise _StopRequested
+def _open_stop_pipe() -> int:
+    """Return a descriptor that becomes readable when SIGTERM arrives.
 
-
-def _wait_for_exit(process: RunningProcess, timeout_s: float | None = None) -> bool:
-    return bool(select.select([process.pidfd], [], [], timeout_s)[0])
+    A handler is not enough: if the signal arrives just before a wait, Python runs the handler only after that wait.
+    """
+    read_fd, write_fd = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+    signal.set_wakeup_fd(write_fd)
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    return read_fd
 
 
 def _has_children() -> bool:

@@ -14,6 +14,7 @@ import pytest
 
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux import children
+from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 
@@ -27,6 +28,12 @@ name, systemd.UNIT_DIR, notify, start = sys.argv[1:]
 service.START_COMMAND, service.RETRY_DELAYS_S = ("sh", "-c", start), (0.01, 0.01)
 sys.exit(service.SystemdService(service.Layout(name), notify).run())
 """
+SIGTERM_INTERRUPTS_NOTHING = """
+import signal, threading
+threading.Thread(target=threading.Event().wait, daemon=True).start()
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+"""
+"""Another thread receives the signal. The effect is that of a signal that arrives just before a system call."""
 SUPERVISOR_PROGRAM = """
 import os, signal, sys
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
@@ -48,9 +55,9 @@ class Unit:
         arguments = f"{layout.supervisor_lock} {SUPERVISOR_MODULE} --name {layout.name}"
         self.start_supervisor = f"{sys.executable} -S -c '{SUPERVISOR_PROGRAM}' {arguments}"
 
-    def start(self, script: str) -> None:
+    def start(self, script: str, prelude: str = "") -> None:
         arguments = [self.layout.name, self.directory, self._notifications.getsockname(), script]
-        self.main = subprocess.Popen([sys.executable, "-c", MAIN, *arguments], cwd=self.directory)
+        self.main = subprocess.Popen([sys.executable, "-c", prelude + MAIN, *arguments], cwd=self.directory)
 
     def notification(self) -> str:
         return self._notifications.recv(1024).decode()
@@ -100,3 +107,13 @@ def test_stopping_the_unit_stops_a_cluster_it_took_over_unless_it_was_removed(un
     assert unit.main.wait(60) == 0
     assert bool(children.read_start_ticks(supervisor)) == is_removed
     assert not (unit.directory / "started-again").exists()
+
+
+@pytest.mark.parametrize("is_starting", [False, True])
+def test_a_stop_is_noticed_even_if_the_signal_interrupts_no_wait(unit: Unit, is_starting: bool) -> None:
+    rest_of_start = "touch starting; exec sleep 60" if is_starting else "true"
+    unit.start(f"{unit.start_supervisor}; {rest_of_start}", SIGTERM_INTERRUPTS_NOTHING)
+    assert wait_until((unit.directory / "starting").exists, 60) if is_starting else unit.notification() == RUNNING
+    unit.main.terminate()
+    assert unit.main.wait(30) == 0
+    assert systemd.supervisor_pid(unit.layout) == 0
