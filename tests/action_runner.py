@@ -31,6 +31,8 @@ class Job:
             "RUNNER_TEMP": str(self.temp),
             "KUBECONFIG": str(folder / "kubeconfig"),
         }
+        # Node.js would spend most of its start on reading these certificates, and the action does not use them.
+        self.variables.pop("NODE_EXTRA_CA_CERTS", None)
         for name in FILES:
             (folder / name).touch()
 

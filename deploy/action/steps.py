@@ -14,7 +14,6 @@ import secrets
 import shlex
 import subprocess
 import sys
-import urllib.request
 from pathlib import Path
 
 SOURCE_DIR = Path(__file__).resolve().parents[2]
@@ -240,6 +239,8 @@ def kubectl_version() -> str:
 
 def install_kubectl(version: str, directory: Path) -> None:
     """Download a kubectl release into a directory and verify its checksum. Raises StepError on error."""
+    import urllib.request  # It takes longer to import than the rest of this program, and few jobs need it.
+
     machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
     url = f"{KUBECTL_RELEASES_URL}/{version}/bin/linux/{machine}/kubectl"
 

@@ -33,6 +33,8 @@ def build_job(folder: Path, **inputs: str) -> Job:
     sudo = program.with_name("sudo")
     sudo.write_text('#!/bin/sh\nshift\nexec "$@"\n')
     sudo.chmod(0o755)
+    # The `python3` on PATH may be a version manager's script, which takes longer than the step itself.
+    program.with_name("python3").symlink_to(os.path.realpath(sys.executable))
     (folder / "calls").touch()
     job = Job(folder, folder / "installed", **inputs)
     job.variables["PATH"] = f"{sudo.parent}:{job.variables['PATH']}"
