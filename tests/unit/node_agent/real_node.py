@@ -1,15 +1,12 @@
 """Runs one real node for one test: containerd and the kubelet in their own namespaces, with an in-memory API.
 
-Run it as `unshare --net --mount --pid --uts --fork --kill-child python -m tests.unit.node_agent.real_node SCENE DIR`.
-It is the node's PID 1, so everything on the node ends when it exits. `test_agent_containerd.py` starts it and removes
-the cgroups that it created.
+`test_agent_containerd.py` runs `main` with `own_machine.py`. It is the node's PID 1, so everything on the node ends
+when it exits.
 """
 
 import asyncio
-import ctypes
 import os
 import subprocess
-import sys
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -173,15 +170,9 @@ async def run_on_real_node(scene: Callable[[RealWorld], Awaitable[None]], cgroup
             world.containerd.wait(20)
 
 
-def main() -> None:
+def main(name: str, folder: str, cgroup: str) -> None:
     from tests.unit.node_agent import real_scenes
 
-    name, folder, cgroup = sys.argv[1:4]
-    ctypes.CDLL(None).prctl(1, 9, 0, 0, 0)
     become_node()
     logs.setup("info", f"{folder}/agent.log")
     asyncio.run(run_on_real_node(getattr(real_scenes, name), cgroup, folder))
-
-
-if __name__ == "__main__":
-    main()

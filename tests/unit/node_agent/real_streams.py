@@ -1,12 +1,10 @@
 """Tests streams to real containers, with containerd, the kubelet's API and kubectl inside one node's namespaces.
 
-`kubelet_api/test_streams.py` runs it under unshare as `python -m tests.unit.node_agent.real_streams DIR CGROUP`.
+`kubelet_api/test_streams.py` runs `main` with `own_machine.py`.
 """
 
 import asyncio
-import ctypes
 import os
-import sys
 from pathlib import Path
 
 import orjson
@@ -112,13 +110,7 @@ async def check_port_forward(run: Kubectl) -> None:
         await process.wait()
 
 
-def main() -> None:
-    folder, cgroup = sys.argv[1:3]
-    ctypes.CDLL(None).prctl(1, 9, 0, 0, 0)
+def main(folder: str, cgroup: str) -> None:
     become_node()
     logs.setup("info", f"{folder}/agent.log")
     asyncio.run(run_on_real_node(check_streams, cgroup, folder))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,10 +1,11 @@
 """Tests for the kubelet with real containers: containerd, CNI and cgroups."""
 
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.unit.node_agent.own_machine import needs_containerd, run_isolated
+from tests.unit.node_agent.own_machine import Machines, needs_containerd
 
 SCENES = (
     "whole_pod",
@@ -22,8 +23,14 @@ SCENES = (
 )
 
 
+@pytest.fixture(scope="module")
+def machines() -> Iterator[Machines]:
+    with Machines("tests.unit.node_agent.real_node") as made:
+        yield made
+
+
 @pytest.mark.root
 @needs_containerd
 @pytest.mark.parametrize("scene", SCENES)
-def test_on_a_real_node(scene: str, tmp_path: Path) -> None:
-    run_isolated("tests.unit.node_agent.real_node", tmp_path, scene)
+def test_on_a_real_node(scene: str, machines: Machines, tmp_path: Path) -> None:
+    machines.run(tmp_path, scene)

@@ -4,10 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node_agent.own_machine import needs_containerd, run_isolated
+from tests.unit.node_agent.own_machine import Machines, needs_containerd
 
 
 @pytest.mark.root
 @needs_containerd
 def test_streams_of_real_containers(tmp_path: Path) -> None:
-    run_isolated("tests.unit.node_agent.real_streams", tmp_path)
+    with Machines("tests.unit.node_agent.real_streams") as machines:
+        machines.run(tmp_path)
