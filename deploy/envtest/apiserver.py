@@ -1,6 +1,6 @@
 """`kube-apiserver` for envtest: runs Argosy's API server with kube-apiserver's flags.
 
-The script that `argosy envtest-assets` writes runs `python -m argosy.deploy.envtest.apiserver FLAG…`.
+The script that `argosy envtest-assets` writes runs `main` in a standby (`spare.py`), or else through `cold_start.py`.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ import signal
 import socket
 import sys
 
-APISERVER_MODULE = "argosy.deploy.envtest.apiserver"
+APISERVER_MODULE = "argosy.deploy.envtest.cold_start"
 UCRED_SIZE_BYTES = 12
 EXIT_KILLED = 1
 

@@ -19,6 +19,7 @@ import threading
 from collections.abc import Sequence
 from typing import Final, TypedDict
 
+from argosy.base import lazy_dataclasses
 from argosy.daemon import fast_imports
 
 STANDBY_MODULE: Final = "argosy.deploy.envtest.spare"
@@ -120,6 +121,7 @@ def _exit_with_launcher(connection: socket.socket) -> None:
 
 def main() -> int:
     listening, etcd_pipe = socket.socket(fileno=int(sys.argv[1])), int(sys.argv[2])
+    lazy_dataclasses.install()
     with fast_imports.fast_imports():
         from argosy.deploy.envtest import apiserver
 

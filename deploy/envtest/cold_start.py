@@ -1,0 +1,15 @@
+"""Starts `kube-apiserver` for envtest when there is no standby (`spare.py`), with the standby's faster imports."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from argosy.base import lazy_dataclasses
+from argosy.daemon import fast_imports
+
+if __name__ == "__main__":
+    lazy_dataclasses.install()
+    with fast_imports.fast_imports():
+        from argosy.deploy.envtest import apiserver
+    sys.exit(apiserver.main(sys.argv[1:], os.environ))
