@@ -14,7 +14,9 @@ from typing import Final
 
 import msgspec
 
+from argosy.base import lazy_dataclasses
 from argosy.base.errors import UserError, describe_error
+from argosy.daemon.fast_imports import fast_imports
 from argosy.simulation.result import Variation
 from argosy.simulation.study.messages import Advanced, Finished, Job, Message, Rejected
 from argosy.simulation.study.sensitivity import vary_scenario
@@ -44,7 +46,9 @@ def main() -> None:
             reported = fraction
             send(Advanced(fraction))
 
-    from argosy.simulation.model.run import run_scenario
+    lazy_dataclasses.install()
+    with fast_imports():
+        from argosy.simulation.model.run import run_scenario
 
     try:
         recording = Path(job.recording) if job.recording else None
