@@ -112,13 +112,15 @@ def _choose_separator(lines: Sequence[str]) -> str:
     sample = filled[: SAMPLE_ROWS // 2] + filled[-SAMPLE_ROWS // 2 :]
 
     def count_data(separator: str) -> int:
-        return sum(_is_data(clean_cells(next(_reader([line], separator, is_strict=False)))) for line in sample)
+        split = (next(_reader([line], separator, is_strict=False)) for line in sample if separator in line)
+        return sum(_is_data(clean_cells(cells)) for cells in split)
 
     # A space also separates words, so it is the last resort.
-    best = max(SEPARATORS[:-1], key=count_data)
-    if not count_data(best) and any('","' in line for line in sample):
+    counts = {separator: count_data(separator) for separator in SEPARATORS[:-1]}
+    best = max(counts, key=counts.__getitem__)
+    if not counts[best] and any('","' in line for line in sample):
         return ","
-    return best if count_data(best) or any(mark in "".join(sample[-1:]) for mark in ";|") else " "
+    return best if counts[best] or any(mark in "".join(sample[-1:]) for mark in ";|") else " "
 
 
 def _reader(lines: Sequence[str], separator: str, *, is_strict: bool) -> Iterator[list[str]]:
