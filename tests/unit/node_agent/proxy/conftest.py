@@ -12,6 +12,7 @@ from typing import TypeVar
 
 import pytest
 
+from argosy.deploy.linux.netns import run_ip_batch
 from argosy.node_agent.proxy.iptables import IptablesApplier
 from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.nftables import NftablesApplier
@@ -61,6 +62,11 @@ def run_in_namespace(namespace: str, function: Callable[[], T]) -> T:
     return result[0]
 
 
+def _configure_host(namespace: str, address: str, gateway: str) -> None:
+    commands = ["link set lo up", f"addr add {address}/24 dev eth0", "link set eth0 up"]
+    run_ip_batch([*commands, f"route add default via {gateway}"], namespace)
+
+
 class Lan:
     """Network namespaces for a node, an external client, and pods behind the node's bridge."""
 
@@ -68,18 +74,20 @@ class Lan:
         self._prefix = prefix
         self._made: list[str] = []
         self._sockets: list[socket.socket] = []
-        self.node = self.add("n")
-        self.client = self.add("c")
-        ip("-n", self.node, "link", "add", "lan", "type", "veth", "peer", "name", "eth0", "netns", self.client)
-        ip("-n", self.node, "addr", "add", f"{NODE_IP}/24", "dev", "lan")
-        ip("-n", self.node, "link", "set", "lan", "up")
-        ip("-n", self.client, "addr", "add", f"{CLIENT_IP}/24", "dev", "eth0")
-        ip("-n", self.client, "link", "set", "eth0", "up")
-        ip("-n", self.client, "route", "add", "default", "via", NODE_IP)
-        ip("-n", self.node, "link", "add", "br0", "type", "bridge")
-        ip("-n", self.node, "addr", "add", f"{BRIDGE_IP}/24", "dev", "br0")
-        ip("-n", self.node, "link", "set", "br0", "up")
-        ip("-n", self.node, "route", "add", "default", "via", CLIENT_IP)
+        self.node = self._add("n")
+        self.client = self._add("c")
+        commands = [
+            "link set lo up",
+            f"link add lan type veth peer name eth0 netns {self.client}",
+            f"addr add {NODE_IP}/24 dev lan",
+            "link set lan up",
+            "link add br0 type bridge",
+            f"addr add {BRIDGE_IP}/24 dev br0",
+            "link set br0 up",
+            f"route add default via {CLIENT_IP}",
+        ]
+        run_ip_batch(commands, self.node)
+        _configure_host(self.client, CLIENT_IP, NODE_IP)
 
         def sysctls() -> None:
             values = {"ip_forward": "1", "conf/all/route_localnet": "1", "conf/all/rp_filter": "0"}
@@ -92,23 +100,23 @@ class Lan:
         for namespace in (self.node, self.client):
             run_in_namespace(namespace, sysctls)
 
-    def add(self, name: str) -> str:
+    def _add(self, name: str) -> str:
         namespace = f"{self._prefix}-{name}"
         ip("netns", "add", namespace)
         self._made.append(namespace)
-        ip("-n", namespace, "link", "set", "lo", "up")
         return namespace
 
     def pod(self, address: str) -> str:
         """Create a pod namespace with this address and return its name."""
         last = address.rsplit(".", 1)[1]
-        namespace = self.add(f"p{last}")
-        ip("-n", self.node, "link", "add", f"veth{last}", "type", "veth", "peer", "name", "eth0", "netns", namespace)
-        ip("-n", self.node, "link", "set", f"veth{last}", "master", "br0", "up")
-        ip("-n", self.node, "link", "set", f"veth{last}", "type", "bridge_slave", "hairpin", "on")
-        ip("-n", namespace, "addr", "add", f"{address}/24", "dev", "eth0")
-        ip("-n", namespace, "link", "set", "eth0", "up")
-        ip("-n", namespace, "route", "add", "default", "via", BRIDGE_IP)
+        namespace = self._add(f"p{last}")
+        commands = [
+            f"link add veth{last} type veth peer name eth0 netns {namespace}",
+            f"link set veth{last} master br0 up",
+            f"link set veth{last} type bridge_slave hairpin on",
+        ]
+        run_ip_batch(commands, self.node)
+        _configure_host(namespace, address, BRIDGE_IP)
         return namespace
 
     def serve(self, namespace: str, address: str, port: int) -> None:
@@ -181,8 +189,7 @@ class Lan:
             except OSError:
                 pass
             item.close()
-        for namespace in reversed(self._made):
-            subprocess.run(["ip", "netns", "delete", namespace], check=False, capture_output=True)
+        run_ip_batch([f"netns delete {namespace}" for namespace in reversed(self._made)], force=True)
 
 
 @pytest.fixture
