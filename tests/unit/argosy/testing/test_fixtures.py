@@ -12,7 +12,7 @@ CONFTEST = """
 import importlib, json, os
 from pathlib import Path
 import pytest
-from argosy.testing import Cluster
+from argosy.testing import Cluster, CommandFailed
 from argosy.deploy.spec.layout import Layout
 
 # By its name, as pytester forgets modules that packages still have.
@@ -33,11 +33,15 @@ class Chaos:
     def heal(self):
         tell("healed", self.name)
 
+def argosy(self, command, *arguments, **options):
+    raise CommandFailed(f"argosy {command}: there is no cluster {self.name!r}")
+
 @pytest.fixture(autouse=True, scope="session")
 def faked():
     # Clusters that run are a folder here, and faults only a line.
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(api, "Chaos", Chaos)
+        patch.setattr(Cluster, "argosy", argosy)
         patch.setattr(Layout, "run_dir", property(lambda self: str(HERE / "run" / self.name)))
         yield
 
