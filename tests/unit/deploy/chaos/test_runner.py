@@ -53,7 +53,9 @@ def test_random_faults_are_in_force_in_the_block_and_healed_at_its_end(
     chaos = Chaos(layout.name)
     options = {"duration_s": 600.0, "faults": 1, "kinds": ("pause",), "exclude": OTHERS, "keep_quorum": False}
     # Find a seed whose fault begins at once.
-    seed = next(seed for seed in range(2000) if (plan := chaos.plan(seed=seed, **options)) and plan[0].at_s < 1.0)
+    found = list(inject.load_cluster(layout).components.values())
+    plans = (schedule.plan_schedule(seed, found, ScheduleOptions(**options)) for seed in range(2000))
+    seed = next(seed for seed, plan in enumerate(plans) if plan and plan[0].at_s < 1.0)
     try:
         with chaos.random(seed=seed, **options) as steps:
             assert steps == chaos.plan(seed=seed, **options)

@@ -79,8 +79,8 @@ def config(layout: Layout, checkout: Path) -> ClusterConfig:
     return found
 
 
-def processes(layout: Layout) -> dict[str, dict]:
-    return {item["name"]: item for item in launch.get_status(layout)["processes"]}
+def processes(layout: Layout, *, memory: bool = False) -> dict[str, dict]:
+    return {item["name"]: item for item in launch.get_status(layout, memory=memory)["processes"]}
 
 
 def pid_of(layout: Layout, name: str) -> int:
@@ -100,7 +100,7 @@ def kill(pid: int) -> None:
 
 
 def eventually(check: Callable[[], bool]) -> None:
-    assert wait_until(check, 15.0)
+    assert wait_until(check, 15.0, poll_s=0.05)
 
 
 def test_dead_process_is_restarted_and_no_connection_is_refused(layout: Layout, config: ClusterConfig) -> None:
@@ -113,7 +113,7 @@ def test_dead_process_is_restarted_and_no_connection_is_refused(layout: Layout, 
     assert second != first, "a connection made while nobody served was served by the next one"
     eventually(lambda: processes(layout)["apiserver-1"]["restarts"] == 1)
     assert processes(layout)["apiserver-1"]["exit"] == "signal SIGKILL"
-    assert processes(layout)["apiserver-1"]["pss_bytes"] > 1 << 20
+    assert processes(layout, memory=True)["apiserver-1"]["pss_bytes"] > 1 << 20
     assert not any(item["pss_bytes"] for item in launch.get_status(layout, memory=False)["processes"])
 
 
