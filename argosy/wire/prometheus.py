@@ -23,7 +23,7 @@ MAX_SERIES_BYTES: Final = 1 << 20
 """The size limit for one series in a response."""
 SERIES_TIMEOUT_S: Final = 60.0
 _LIST: Final = re.compile(rb'^\s*\{\s*"status"\s*:\s*"success"\s*,\s*"data"\s*:\s*\[')
-_SERIES: Final = re.compile(rb'[\s,]*(\{(?:[^{}"]|"(?:[^"\\]|\\.)*")*\})')
+_SERIES: Final = re.compile(rb'[\s,]*(\{(?:[^{}"]++|"(?:[^"\\]++|\\.)*+")*+\})')
 
 SeriesSignature = tuple[str, frozenset[str]]
 """A series' name, and the names of its labels."""
