@@ -6,10 +6,8 @@ import functools
 from dataclasses import dataclass
 from pathlib import PurePath
 
-CORE_TEST_DIRS = (
-    *(f"tests/unit/control_plane/{name}" for name in ("apiserver", "autoscaler", "controllers")),
-    "tests/unit/etcd",
-)
+CORE_TEST_DIRS = ("tests/unit/control_plane", "tests/unit/etcd", "tests/unit/argosy/simulation")
+"""These are chosen so that the two sessions of unit tests end at about the same time."""
 SESSIONS = {
     "e2e": ("tests/e2e", "-m", "not apart"),
     "apart": ("tests/e2e", "-m", "apart"),
