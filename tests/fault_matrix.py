@@ -110,7 +110,7 @@ class Matrix:
         self._wait_until_held()
 
     def stop(self) -> None:
-        self.run(f"argosy chaos heal --name {self.node_cluster or self.cluster}")
+        self.argosy(f"chaos heal --name {self.node_cluster or self.cluster}")
         self.run(f"kubectl delete podfaults --all; kubectl delete namespace {NAMESPACE} --wait=false")
 
     def replace_pods(self) -> None:
@@ -134,13 +134,13 @@ class Matrix:
         self._kubelet("heal")
 
     def kill_api_server_and_kubelet(self) -> None:
-        self.run(f"argosy chaos kill --hold apiserver-1 --name {self.cluster}")
+        self.argosy(f"chaos kill --hold apiserver-1 --name {self.cluster}")
         try:
             self._kubelet("kill")
             self._wait(lambda: self._pids("faults.stand_in"), "the kubelet's stand-in to start")
             self._wait_until_held()
         finally:
-            self.run(f"argosy chaos heal apiserver-1 --name {self.cluster}")
+            self.argosy(f"chaos heal apiserver-1 --name {self.cluster}")
         self._wait(lambda: self.run("kubectl get --raw /readyz 2>&1 || true").strip() == "ok", "the API server")
 
     def kill_workers(self) -> None:
@@ -172,6 +172,13 @@ class Matrix:
         self._wait_for_attempts(self.names, "escaped")
         self._wait(lambda: not self._pids("argosy.node_agent.faults."), "the injector and its workers to exit")
 
+    def argosy(self, line: str) -> str:
+        """Run an `argosy` command and return its output."""
+        return self.run(f"argosy {line}")
+
+    def list_faults(self) -> list[dict]:
+        return json.loads(self.run("kubectl get podfaults -o json"))["items"]
+
     def _script(self, name: str, server: str) -> str:
         return f"""SERVER={server}; exec >>/log/{name}; trap exit TERM; echo 0 0 start
             while :; do
@@ -185,7 +192,7 @@ class Matrix:
         self.run(f"{KUBECTL} create -f - <<'END'\n{text}\nEND")
 
     def _kubelet(self, command: str) -> None:
-        self.run(f"argosy chaos {command} {self.node}/agent --name {self.node_cluster or self.cluster}")
+        self.argosy(f"chaos {command} {self.node}/agent --name {self.node_cluster or self.cluster}")
 
     def _pids(self, pattern: str) -> list[str]:
         """Return the PIDs of the node's processes whose command lines match."""
@@ -198,8 +205,7 @@ class Matrix:
         self.run(f"kill -KILL {' '.join(pids)} || true")
 
     def _statuses(self) -> dict[str, dict]:
-        faults = json.loads(self.run("kubectl get podfaults -o json"))["items"]
-        return {fault["metadata"]["name"]: fault["status"] for fault in faults}
+        return {fault["metadata"]["name"]: fault["status"] for fault in self.list_faults()}
 
     def _attempts(self) -> dict[str, list[Attempt]]:
         found: dict[str, list[Attempt]] = {name: [] for name in self.names}

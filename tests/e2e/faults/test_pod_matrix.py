@@ -14,6 +14,7 @@ import pytest
 from argosy.objects.chaos import pod_faults
 from argosy.testing import Cluster, run
 from argosy.testing.lapses import check_lapses
+from tests.e2e import commands
 from tests.e2e.machines import create_machines
 from tests.fault_matrix import CASES, DISTURBANCES, Matrix
 
@@ -25,10 +26,25 @@ def shell(kubeconfig: Path, *prefix: str) -> Callable[[str], str]:
     return lambda script: run([*prefix, "bash", "-ec", script], environment=environment, timeout_s=180).stdout
 
 
+class LocalMatrix(Matrix):
+    """A matrix on this machine, which forks its `argosy` commands and polls without starting kubectl."""
+
+    def __init__(self, cluster: Cluster, server_node: str, names: tuple[str, ...]) -> None:
+        super().__init__(shell(cluster.kubeconfig), cluster.name, "node-1", server_node, names=names)
+        self._local = cluster
+
+    def argosy(self, line: str) -> str:
+        environment = {"KUBECONFIG": str(self._local.kubeconfig)}
+        return commands.run([*commands.ARGOSY, *line.split()], environment=environment).stdout
+
+    def list_faults(self) -> list[dict]:
+        return self._local.get("podfaults")["items"]
+
+
 def on_one_machine(nodes: int, names: tuple[str, ...]) -> Iterator[Matrix]:
     cluster = Cluster.start(nodes=nodes, stores=1)
     try:
-        yield Matrix(shell(cluster.kubeconfig), cluster.name, "node-1", f"node-{nodes}", names=names)
+        yield LocalMatrix(cluster, f"node-{nodes}", names)
     finally:
         cluster.stop()
 
@@ -79,7 +95,7 @@ def test_faults_whose_workers_die_return_and_report_the_lapse(matrix: Matrix, re
     matrix.kill_workers()
     lapsed = matrix.check()
     assert {"dns", "memory", "io-error"} <= lapsed and lapsed.isdisjoint({"partition", "peer", "pause", "failure"})
-    said = matrix.run(f"argosy chaos status --name {matrix.cluster}")
+    said = matrix.argosy(f"chaos status --name {matrix.cluster}")
     assert re.search(r"Warning: fault dns lapsed on fault-matrix/dns-0 at \S+Z for up to [\d.]+ s: ", said)
     with pytest.raises(pytest.fail.Exception, match="fault dns lapsed on fault-matrix/dns-0"):
         check_lapses(request.node, [Cluster(matrix.cluster, Path(os.devnull), "kubectl")], [], begun_s)
