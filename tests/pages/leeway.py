@@ -35,7 +35,7 @@ VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
     "scale": (r"CrashLoopBackOff +(\d.*\))",),
     "storage": (r"^pod/scratch (configured)",),
     "etcd": (
-        r"etcd has (\d.*)\.$",  # the shared cluster has one member
+        r"etcd has (\d.*)\.$",  # the test cluster has one member
         r"kube-root-ca\.crt( .*)",
     ),
     "tour": (

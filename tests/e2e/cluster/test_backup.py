@@ -15,6 +15,8 @@ import pytest
 
 from argosy.deploy.images import oci
 from argosy.testing import Cluster
+from tests.e2e.cluster.test_docs import ETCD_PAGE
+from tests.pages.reader import reader_environment, run_page
 from tests.stored import BACKUPS, write_backup
 
 CLAIM = {
@@ -123,6 +125,10 @@ def test_backup_is_restored_beside_the_running_cluster(
         assert read_volume_log(saved) == "start\n"
     finally:
         restored.stop()
+
+
+def test_the_etcd_guide_works_as_written(saved: Cluster, tmp_path: Path) -> None:
+    run_page(saved, reader_environment(saved, tmp_path), ETCD_PAGE)
 
 
 @pytest.mark.root

@@ -37,9 +37,11 @@ SCALE_PAGE = ROOT / "docs/guides/testing/scale.md"
 """This page runs on its own cluster in `test_scale.py`."""
 IPV6_PAGE = ROOT / "docs/kubernetes/ipv6.md"
 """This page runs on its own cluster in `test_ipv6.py`."""
+ETCD_PAGE = ROOT / "docs/guides/operating/etcd.md"
+"""This page starts a copy of its cluster, so it runs on the small one of `test_backup.py`."""
 SIMULATE_PAGE = ROOT / "docs/guides/testing/simulate.md"
 """This page needs no cluster, and runs in tests/unit/test_simulate_page.py."""
-PAGES = [page for page in all_pages() if page not in (SCALE_PAGE, IPV6_PAGE, SIMULATE_PAGE)]
+PAGES = [page for page in all_pages() if page not in (SCALE_PAGE, IPV6_PAGE, ETCD_PAGE, SIMULATE_PAGE)]
 PAGES_WITH_FAULTS = ("faults", "tour")
 """These pages also need three etcd members."""
 
