@@ -69,10 +69,10 @@ class Appender:
                 await asyncio.sleep(0.05)
 
 
-@pytest.fixture(params=[pytest.param(False, marks=pytest.mark.soak), True], ids=["http", "https"])
-def etcd(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Etcd]:
+@pytest.fixture(scope="module", params=[pytest.param(False, marks=pytest.mark.soak), True], ids=["http", "https"])
+def etcd(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Etcd]:
     """Run etcd with one plaintext member, or with three members that require client certificates."""
-    running = Etcd(tmp_path, 3 if request.param else 1, tls=request.param)
+    running = Etcd(tmp_path_factory.mktemp("etcd"), 3 if request.param else 1, tls=request.param)
     try:
         assert running.keys("/") == []
         yield running
@@ -80,9 +80,12 @@ def etcd(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Etcd]:
         running.close()
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def external(etcd: Etcd, cluster_kubectl: str) -> Iterator[Cluster]:
-    """Create a cluster with two API servers and a pod, while a minority of etcd's members is down."""
+    """Create a cluster with two API servers and a pod, while a minority of etcd's members is down.
+
+    Each test leaves it running with only that pod.
+    """
     minority = range(len(etcd.urls) // 2)
     for at in minority:
         etcd.kill(at)
@@ -138,6 +141,7 @@ def test_no_write_is_doubled_or_lost_through_faults_and_a_restore(
     assert external.kubectl("get", "pods", "-oname").split() == ["pod/guest", "pod/new"]
     assert external.get("pod", "guest")["status"]["containerStatuses"][0]["restartCount"] == 0
     external.argosy("up", "--no-uplink")
+    external.delete("pod", "new")
 
 
 def test_etcd_and_the_cluster_are_restored_and_moved(etcd: Etcd, external: Cluster, tmp_path: Path) -> None:
