@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -99,6 +97,12 @@ def condition(cluster: Cluster, name: str, kind: str, resource: str = "hpa") -> 
     return next((item for item in found if item["type"] == kind), {})
 
 
+def delete_workloads(cluster: Cluster, *names: str) -> None:
+    """Delete Deployments and their autoscalers, which would otherwise keep the cluster busy during later tests."""
+    for kind in ("hpa", "vpa", "pdb", "deployment"):
+        cluster.delete(kind, *names, "-n", NAMESPACE, "--ignore-not-found", "--wait=false")
+
+
 def test_top_reports_usage_and_hpa_scales_on_cpu(space: Cluster) -> None:
     cpu = {
         "type": "Resource",
@@ -132,6 +136,7 @@ def test_top_reports_usage_and_hpa_scales_on_cpu(space: Cluster) -> None:
 
     space.eventually(waits, equals=3, what="it waits for its window's end")
     space.eventually(lambda: replicas(space, "busy"), equals=1, what="idle pods become fewer")
+    delete_workloads(space, "busy")
 
 
 def build_adapter_config() -> dict:
@@ -141,27 +146,12 @@ def build_adapter_config() -> dict:
     return {**made, "data": {"config.yaml": config, "prometheus-url": f"http://prometheus.{NAMESPACE}.svc"}}
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Run Debian's Prometheus in a pod on node-1, and configure the adapter's rules for it."""
     archive = tmp_path_factory.mktemp("prometheus") / "image.tar"
     left_out = [part for path in ("/usr/bin/promtool", "/usr/share/*") for part in ("--without", path)]
-    subprocess.run(
-        [
-            sys.executable,
-            "-m",
-            "argosy.cli",
-            "image",
-            "from-packages",
-            IMAGE,
-            "prometheus",
-            "--output",
-            str(archive),
-            *left_out,
-        ],
-        check=True,
-        timeout=300,
-    )
+    space.argosy("image from-packages", IMAGE, "prometheus", "--output", archive, *left_out, timeout_s=300.0)
     space.argosy("image load", str(archive), "--node", "node-1")
     Path(archive).unlink()
     arguments = ["--config.file=/etc/prometheus/config.yaml", "--storage.tsdb.path=/tmp/data"]
@@ -270,6 +260,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
     )
     assert gone["reason"] == "FailedGetExternalMetric"
     assert replicas(space, "queue") == 3, "it holds while its metrics are away"
+    delete_workloads(space, "queue", "hits", "nonsense")
 
 
 def build_undersized_workload(name: str, mode: str, *command: str, replicas: int = 1) -> tuple[dict, dict]:
@@ -361,6 +352,7 @@ def test_vpa_reports_that_its_admission_webhook_is_down(space: Cluster) -> None:
     events = space.get("events", "-n", NAMESPACE, "--field-selector=involvedObject.name=held")["items"]
     assert said["message"] in [item["message"] for item in events]
     space.eventually(held, equals={}, what="the webhook is back")
+    delete_workloads(space, "held", "thin", "initial")
 
 
 def test_autoscalers_hold_and_report_while_metrics_server_is_down(space: Cluster) -> None:
@@ -393,6 +385,7 @@ def test_autoscalers_hold_and_report_while_metrics_server_is_down(space: Cluster
         assert replicas(space, "off") == 1
         assert target_of_off() == before
     space.eventually(lambda: condition(space, "off", "MetricsMissing", "vpa"), equals={}, what="it is back")
+    delete_workloads(space, "off")
 
 
 def test_redis_queue_scales_workers_from_and_to_zero(space: Cluster, redis_image: str) -> None:
