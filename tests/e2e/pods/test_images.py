@@ -66,7 +66,7 @@ def registry(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 def read_image_marker(cluster: Cluster, name: str) -> str:
     """Wait until the pod is ready and return the content of its image's /word file."""
     cluster.wait(f"pod/{name}", "condition=Ready")
-    return cluster.kubectl("exec", name, "--", "cat", "/word")
+    return cluster.exec(name, "cat", "/word")
 
 
 def status(cluster: Cluster, name: str) -> dict:
@@ -213,7 +213,7 @@ def test_credential_providers_authenticate_by_node_or_service_account(
         ]
     finally:
         private.stop()
-        cluster.kubectl("delete", "serviceaccount,role,rolebinding", "puller", "--ignore-not-found")
+        cluster.delete("serviceaccount,role,rolebinding", "puller", "--ignore-not-found")
 
 
 @needs_registry
@@ -293,7 +293,7 @@ def test_image_volume_is_mounted_read_only(cluster: Cluster, registry: Registry,
     cluster.wait("pod/reader", "condition=Ready")
 
     def run(script: str) -> str:
-        return cluster.kubectl("exec", "reader", "--", "sh", "-c", script)
+        return cluster.exec("reader", "sh", "-c", script)
 
     assert run("cat /files/word") == "in a volume" and run("ls /part | wc -l").strip() == "60"
     for folder in ("/files", "/part"):
