@@ -367,7 +367,7 @@ def test_a_node_that_loses_its_power_comes_back(joined: JoinSite, web: list[dict
         except CommandFailed:
             return False
 
-    assert wait_until(serves_again, 60.0)
+    assert wait_until(serves_again, 60.0, 0.5)
 
 
 def test_stopping_a_machine_shuts_its_node_down_gracefully(joined: JoinSite, web: list[dict]) -> None:

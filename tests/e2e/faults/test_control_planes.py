@@ -34,10 +34,15 @@ def deployment(replicas: int) -> dict:
     }
 
 
+def are_healthy(cluster: Cluster, *planes: int) -> bool:
+    """Return whether all processes of these control planes are healthy."""
+    found = cluster.processes()
+    return all(found[f"{kind}-{number}"].healthy for kind in CONTROL_PLANE_PROCESSES for number in planes)
+
+
 def test_both_api_servers_are_advertised_and_leaders_are_elected(pair: Cluster) -> None:
     def all_healthy() -> bool:
-        found = pair.processes()
-        return all(found[f"{kind}-{number}"].healthy for kind in CONTROL_PLANE_PROCESSES for number in (1, 2))
+        return are_healthy(pair, 1, 2)
 
     def led() -> bool:
         leases = pair.get("leases", "-n", "kube-system")["items"]
@@ -101,11 +106,7 @@ def test_either_control_plane_can_die_during_writes_and_a_rollout(pair: Cluster)
                 stream.wait_for_writes()
                 pair.kubectl("rollout", "status", "deployment/web", "--timeout=90s")
                 assert_controllers_react(pair, f"seen-{number}")
-            pair.eventually(
-                lambda number=number: all(
-                    pair.processes()[f"{kind}-{number}"].healthy for kind in CONTROL_PLANE_PROCESSES
-                )
-            )
+            pair.eventually(lambda number=number: are_healthy(pair, number))
     assert not stream.find_lost_writes()
     pods = pair.get("pods", "-l", "app=web")["items"]
     living = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]

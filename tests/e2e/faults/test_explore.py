@@ -43,7 +43,7 @@ def wait_until(condition: Callable[[], object]) -> None:
     deadline = time.monotonic() + 60
     while not condition():
         assert time.monotonic() < deadline
-        time.sleep(0.05)
+        time.sleep(0.25)  # Each poll reads the environment of every process on the machine.
 
 
 def list_processes(scratch: str, containing: bytes = b"") -> list[int]:
