@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.deploy.lifecycle import recording
+from argosy.deploy.lifecycle import cluster_nodes, recording
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import FAST_GO_ENV, Cluster, clusters
 from tests.e2e import balanced as balanced_clusters
@@ -36,6 +36,10 @@ FIRST_SESSION_FILES = (
     "test_runtimes.py",
 )
 """These start their own clusters but run in the first session, so that both sessions take equally long."""
+LAST_FILES = ("test_crashes.py", "test_page.py", "test_behaviours.py")
+"""These run last on the shared cluster. Crashes then affect no other test, and the 60 pods of `test_behaviours.py`
+end with their nodes, which is much cheaper than deleting each.
+"""
 UNPRIVILEGED_TESTS = (
     "api/test_grpc_page.py",
     "cluster/test_api_only.py",
@@ -66,13 +70,17 @@ def uses_shared_cluster(item: pytest.Item) -> bool:
     return "cluster" in getattr(item, "fixturenames", ())
 
 
+def uses_balanced_cluster(item: pytest.Item) -> bool:
+    """Return whether a test runs on an API server behind a load balancer."""
+    return any(fixture.startswith("balanced") for fixture in getattr(item, "fixturenames", ()))
+
+
 def needs_root(item: pytest.Item) -> bool:
     """Return whether a test needs real nodes or network namespaces."""
     name = item.nodeid.removeprefix("tests/e2e/")
     if name.startswith(API_ONLY_TESTS):
         return False
-    is_balanced = any(fixture.startswith("balanced") for fixture in getattr(item, "fixturenames", ()))
-    return uses_shared_cluster(item) or not (is_balanced or name.startswith(UNPRIVILEGED_TESTS))
+    return uses_shared_cluster(item) or not (uses_balanced_cluster(item) or name.startswith(UNPRIVILEGED_TESTS))
 
 
 def is_in_second_session(item: pytest.Item) -> bool:
@@ -87,10 +95,10 @@ def is_in_second_session(item: pytest.Item) -> bool:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    # Run shared-cluster tests last, and crash tests last of all, so that their leftovers affect no other test.
-    # The tests of one other cluster run together, so that it does not idle in between.
-    items.sort(key=lambda item: "pair" in getattr(item, "fixturenames", ()))
-    items.sort(key=lambda item: (uses_shared_cluster(item), item.path.name in ("test_crashes.py", "test_page.py")))
+    # The tests of each cluster run together, so that it does not idle in between. The clusters that last until the
+    # end of the session come last.
+    items.sort(key=lambda item: (uses_balanced_cluster(item), "pair" in getattr(item, "fixturenames", ())))
+    items.sort(key=lambda item: (uses_shared_cluster(item), item.path.name in LAST_FILES))
     for item in items:
         if "/e2e/" in str(item.path):
             item.add_marker(pytest.mark.e2e)
@@ -145,13 +153,14 @@ def registries(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], registries: Path) -> list[str]:
     """Return the shared cluster's flags, which shorten timeouts to seconds and add registries on the LAN.
-    The first session has only one etcd member, because none of its tests injects etcd faults.
+    The first session has only one etcd member, because none of its tests injects etcd faults. The second collects
+    metrics less often, because none of its tests scales pods by them.
     """
     if os.geteuid() != 0:
         return []
-    is_second = any(uses_shared_cluster(item) and item.get_closest_marker("apart") for item in request.session.items)
+    marks = [item.get_closest_marker("apart") for item in request.session.items if uses_shared_cluster(item)]
     return [
-        *("--stores", "3" if is_second else "1"),
+        *("--stores", "3" if any(marks) else "1"),
         *("--ingress", "-p", f"{published[0]}:{published[1]}"),
         *("--audit-policy", str(EXAMPLES / "audit-policy.yaml")),
         *("--scheduler-config", str(EXAMPLES / "scheduler.yaml")),
@@ -166,7 +175,7 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
         *("--flag", "apiserver:--apiservice-resync-s=2"),
         *("--flag", "apiserver:--default-not-ready-toleration-seconds=5"),
         *("--flag", "apiserver:--default-unreachable-toleration-seconds=5"),
-        *("--flag", "metrics:--metric-resolution=2"),
+        *("--flag", f"metrics:--metric-resolution={6 if all(marks) else 2}"),
         *("--flag", "metrics:--metrics-relist-interval=2"),
         *("--flag", "autoscaler:--horizontal-pod-autoscaler-sync-period=2"),
         *("--flag", "autoscaler:--horizontal-pod-autoscaler-downscale-stabilization=4"),
@@ -243,7 +252,7 @@ class DemoApp:
 
 def command_in_node(cluster: Cluster, node: str, *command: str) -> list[str]:
     """Return the command line that runs `command` in a node's network namespace."""
-    pid = cluster.processes()[node].pid
+    pid = cluster_nodes.running_pids(Layout(cluster.name))[node]  # `processes` would probe every process.
     return ["nsenter", f"--net=/proc/{pid}/ns/net", *command]
 
 

@@ -38,10 +38,11 @@ def test_kube_proxy_has_pods_with_logs_and_usage_whose_deletion_restarts_it(clus
         containers = [each for found in pods for each in found["status"].get("containerStatuses", ())]
         return next((each["restartCount"] for each in containers if each["ready"]), -1)
 
-    def measured() -> str:
-        return cluster.kubectl_result(*SYSTEM, "top", "pods").stdout
+    def are_measured() -> bool:
+        table = cluster.kubectl_result(*SYSTEM, "top", "pods").stdout
+        return pod in table and "coredns-" in table
 
-    cluster.eventually(lambda: all(name in measured() for name in (pod, "coredns-")))
+    cluster.eventually(are_measured)
     assert "mode=iptables" in cluster.kubectl(*SYSTEM, "logs", pod)
     cluster.wait(f"pod/{pod}", "condition=Ready", *SYSTEM)
     before = restarts()
