@@ -138,6 +138,8 @@ def follow_the_rollout(page: Page) -> None:
 )
 def test_web_ui_of_a_failed_test_names_the_operator_bug(browser: Browser, tmp_path: Path, name: str) -> None:
     line = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--argosy-cluster=api"]
+    # The operator keeps the cluster busy for as long as the report takes, so save only the recording.
+    line += ["--argosy-keep=never", "--argosy-recording=failed"]
     line += [f"--argosy-results={tmp_path}", f"tests/page/operators/{name}.py"]
     done = subprocess.run(line, cwd=ROOT, capture_output=True, text=True, check=False)
     assert "1 failed" in done.stdout, done.stdout
