@@ -5,6 +5,7 @@ Nothing is downloaded. Test environments get symlinks to this environment's SDK 
 from __future__ import annotations
 
 import importlib.metadata
+import importlib.util
 import os
 import re
 import shutil
@@ -72,6 +73,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
             shutil.copy2(ROOT / name, folder / name, follow_symlinks=False)
     for command in (
         ["init", "-q"],
+        ["config", "core.compression", "0"],
         ["add", "-A"],
         [*("-c", "user.name=a", "-c", "user.email=a"), "commit", "-qm", "a"],
     ):
@@ -149,6 +151,18 @@ def run_outside_checkout(
     return run(["env", "-u", "PYTHONPATH", "-C", str(folder), *arguments], check=check)
 
 
+def reuse_bytecode(environment: Path) -> None:
+    """Copy this checkout's bytecode for each installed module with the same source, to save compiling it again."""
+    (packages,) = environment.glob("lib/python*/site-packages")
+    for installed in (packages / "argosy").rglob("*.py"):
+        source = ROOT / installed.relative_to(packages)
+        compiled, target = (Path(importlib.util.cache_from_source(str(path))) for path in (source, installed))
+        if compiled.exists() and source.read_bytes() == installed.read_bytes():
+            target.parent.mkdir(exist_ok=True)
+            shutil.copyfile(compiled, target)
+            shutil.copystat(source, installed)  # Python checks bytecode against the source's modification time.
+
+
 @pytest.fixture(scope="module")
 def sdk(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Create an environment with only the wheel and the SDK's dependencies, and return its `bin` directory."""
@@ -156,6 +170,7 @@ def sdk(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     venv.create(folder, symlinks=True, with_pip=False)
     python = str(folder / "bin" / "python")
     pip("--python", python, "install", "--no-index", "--no-deps", "--no-compile", str(wheel))
+    reuse_bytecode(folder)
     link_dependencies(folder, ("",))
     return folder / "bin"
 
@@ -251,7 +266,7 @@ def test_pytest_plugin_does_not_shadow_user_modules(sdk: Path, tmp_path: Path) -
     for name in own:
         (tmp_path / f"{name}.py").write_text("MINE = 1\n")
     path = f"PATH={sdk}:{Path(clients.newest_kubectl()).parent}:{os.environ['PATH']}"
-    done = run_outside_checkout(
-        ["env", path, str(sdk / "python"), "-m", "pytest", "-p", "no:cacheprovider"], tmp_path
-    )
+    # Otherwise pytest compiles every module of a plugin's package again, to rewrite its assertions.
+    flags = ("-p", "no:cacheprovider", "--assert=plain")
+    done = run_outside_checkout(["env", path, str(sdk / "python"), "-m", "pytest", *flags], tmp_path)
     assert "2 passed" in done.stdout
