@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from argosy.deploy.spec import cluster as spec
+from argosy.deploy.lifecycle import launch
+from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
-from argosy.testing import Cluster
+from argosy.testing import Cluster, leftovers
 from argosy.wire import pki
 
 CERTIFICATE_LIFETIME_S = 20.0
@@ -25,15 +25,16 @@ def certificates(cluster: Cluster) -> list[Path]:
 
 
 @pytest.fixture(scope="module")
-def hasty(cluster_kubectl: str) -> Iterator[Cluster]:
-    running = Cluster.start(nodes=1, stores=3, kubectl=cluster_kubectl)
+def hasty(cluster_kubectl: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """Start a cluster from a saved configuration, because no flag sets the lifetime of certificates."""
+    name = leftovers.generate_cluster_name()
+    running = Cluster(name, tmp_path_factory.mktemp("hasty") / "kubeconfig", cluster_kubectl)
+    node = NodeConfig("node-1", 1, cpus=2, memory_bytes=2 << 30)
+    config = ClusterConfig(name, stores=3, nodes=(node,), certificate_life_s=CERTIFICATE_LIFETIME_S)
     try:
-        running.argosy("stop")
-        layout = Layout(running.name)
-        spec.save_config(replace(spec.require_config(layout), certificate_life_s=CERTIFICATE_LIFETIME_S), layout)
-        for path in certificates(running):
-            path.unlink()
-        running.argosy("start")
+        with launch.lock_cluster(Layout(name)):
+            launch.reserve_port(config, Layout(name), requested=0, default=config.port)
+        running.argosy("up", "--no-uplink", timeout_s=180.0)
         yield running
     finally:
         running.stop()
