@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import functools
 import json
+import re
 import shutil
 import subprocess
 import sysconfig
@@ -74,6 +75,8 @@ def require_kubectl_version(version: int, why: str) -> None:
 @functools.cache
 def kubectl_minor_version(binary: str) -> int:
     """Return a kubectl binary's minor version, such as 27 for 1.27."""
+    if named := re.fullmatch(r"kubectl\.1\.(\d+)", Path(binary).name):  # This saves starting each installed version.
+        return int(named[1])
     command = [binary, "version", "--client", "-o", "json"]
     said = json.loads(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
     return int(said["clientVersion"]["minor"].rstrip("+"))
