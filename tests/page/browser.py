@@ -53,7 +53,9 @@ def open_page(
             yield page
             assert page.evaluate("document.documentElement.scrollWidth") <= width
         finally:
-            assert not complaints
+            # Other tests change this machine's addresses, and the page retries the requests that fail for it.
+            complaints = [text for text in complaints if "net::ERR_NETWORK_CHANGED" not in text]
+            assert not complaints, complaints
 
 
 @contextlib.contextmanager

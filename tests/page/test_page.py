@@ -264,3 +264,16 @@ def test_argosy_ui_serves_a_recording_with_a_token(browser: Browser, tmp_path: P
             page = stranger.new_page()
             page.goto(address.partition("#")[0])
             expect(page.get_by_role("status")).to_contain_text("including its token")
+
+
+def test_failed_request_is_retried_a_few_times(browser: Browser, tmp_path: Path) -> None:
+    """Chromium fails new connections when an address of the machine changes, as when another cluster starts."""
+    file.write_recording(tmp_path / "run.jsonl.gz", crash().lines)
+    with argosy_ui(str(tmp_path / "run.jsonl.gz")) as address, browser.new_context() as context:
+        page = context.new_page()
+        page.route("**/story*", lambda route: route.abort(), times=2)
+        page.goto(address)
+        at(page, 8)
+        page.route("**/story*", lambda route: route.abort())
+        page.reload()
+        expect(page.get_by_role("status")).to_contain_text("Cannot reach argosy ui")

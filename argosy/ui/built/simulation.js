@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: dcf04495c63cc7ec9e0857b28cdfc7e597460e4f835608bb37a3f2c00b3a9d58 */
+/* Made by `make page`; do not edit. Sources: d2a4a635f681f5671c2ac98ebf58305dd7722e7d4fc8466201b563a7528d5016 */
 /* Includes uPlot.
 
 The MIT License (MIT)

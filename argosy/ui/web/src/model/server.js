@@ -1,6 +1,8 @@
 // The client for argosy/ui/server.py. It handles the token, polls for new timeline data, and runs actions.
 
 const TOKEN = "argosy-token";
+/** Chromium fails new connections when an address of the machine changes, as when another cluster starts. */
+const RETRY_DELAYS_MS = [100, 300, 600, 1000];
 
 export class Server {
   /** Why updates have stopped, or an empty string while they continue. */
@@ -30,7 +32,9 @@ export class Server {
 
   /** Returns an action's `{command}`. With `run`, runs it and adds `{output, failed}`. Throws if it is rejected. */
   act(action, values, run) {
-    return this.#ask(run ? "run" : "command", { method: "POST", body: JSON.stringify({ action, values }) });
+    const options = { method: "POST", body: JSON.stringify({ action, values }) };
+    // An action may have run although its request failed, so it is never retried.
+    return run ? this.#ask("run", options, []) : this.#ask("command", options);
   }
 
   async #follow() {
@@ -56,11 +60,14 @@ export class Server {
     this.trouble = trouble;
   }
 
-  async #ask(path, options) {
+  async #ask(path, options, [delay, ...laterDelays] = RETRY_DELAYS_MS) {
     const headers = { Authorization: `Bearer ${this.#token}`, "Content-Type": "application/json" };
-    const response = await fetch(path, { ...options, headers }).catch(() => {
-      throw new Error("Cannot reach argosy ui. Start it again and open the URL that it prints.");
-    });
+    const response = await fetch(path, { ...options, headers }).catch(() => null);
+    if (!response) {
+      if (!delay) throw new Error("Cannot reach argosy ui. Start it again and open the URL that it prints.");
+      await new Promise((resolve) => setTimeout(resolve, delay));
+      return this.#ask(path, options, laterDelays);
+    }
     if (!response.ok) throw new Error(await response.text());
     return response.json();
   }
