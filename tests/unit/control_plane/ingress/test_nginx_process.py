@@ -57,6 +57,7 @@ def test_default_backends_take_only_what_no_rule_takes(edge: IngressHarness) -> 
     assert found.warnings == {"d/a": (), "d/b": ()}
 
 
+@pytest.mark.root  # nginx buffers bodies in a directory of www-data.
 def test_headers_body_size_limits_and_streamed_responses(edge: IngressHarness) -> None:
     edge.serve(
         ingress("a", ("x.test", [path("/")])),

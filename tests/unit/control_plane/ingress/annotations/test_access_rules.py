@@ -24,6 +24,7 @@ def basic_auth_header(user: str, password: str) -> dict[str, str]:
     return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
 
 
+@pytest.mark.root  # Password files belong to www-data.
 def test_basic_auth_accepts_auth_file_and_auth_map_secrets(edge: IngressHarness) -> None:
     edge.secret("file", auth=b"ann:" + hash_password("one") + b"\n")
     edge.secret("map", bob=hash_password("two", "-6"), cid=hash_password("three") + b"\n")
@@ -105,6 +106,7 @@ def test_source_ranges_allow_and_deny_clients(edge: IngressHarness) -> None:
     }  # fmt: skip
 
 
+@pytest.mark.root  # Password files belong to www-data.
 def test_satisfy_any_accepts_either_source_address_or_password(edge: IngressHarness) -> None:
     edge.secret("users", auth=b"ann:" + hash_password("one"))
     password = nginx_annotations(auth_type="basic", auth_secret="users")
@@ -128,6 +130,7 @@ def test_satisfy_any_accepts_either_source_address_or_password(edge: IngressHarn
     ]  # fmt: skip
 
 
+@pytest.mark.root  # Password files belong to www-data.
 def test_auth_realm_cannot_inject_config_or_disable_auth(edge: IngressHarness) -> None:
     edge.secret("users", auth=b"ann:" + hash_password("one"))
     for realm, shown in (("off", "off "), ("a; b {c}", "a; b {c}"), ('$host"', "")):

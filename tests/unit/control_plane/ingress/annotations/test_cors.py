@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.unit.control_plane.ingress.annotations.test_access_rules import hash_password, nginx_annotations
 from tests.unit.control_plane.ingress.edge import HttpResponse, IngressHarness
 from tests.unit.control_plane.ingress.objects import ingress, path
@@ -21,6 +23,7 @@ def cors_headers(answer: HttpResponse) -> dict[str, str]:
     return {name: value for name, value in answer.headers.items() if name.startswith("Access-Control-")}
 
 
+@pytest.mark.root  # Password files belong to www-data.
 def test_default_cors_allows_any_origin(edge: IngressHarness) -> None:
     edge.secret("users", auth=b"ann:" + hash_password("one"))
     password = nginx_annotations(auth_type="basic", auth_secret="users")

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
 from tests.unit.control_plane.ingress.annotations.test_access_rules import hash_password, nginx_annotations
 from tests.unit.control_plane.ingress.edge import IngressHarness
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 
+@pytest.mark.root  # Password files belong to www-data.
 def test_custom_http_errors_are_served_by_the_default_backend(edge: IngressHarness) -> None:
     pages = nginx_annotations(default_backend="rest", custom_http_errors="404, 503,")
     edge.secret("users", auth=b"ann:" + hash_password("one"))

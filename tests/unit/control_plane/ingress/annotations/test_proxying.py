@@ -105,6 +105,7 @@ def test_responses_are_streamed_without_buffering(edge: IngressHarness) -> None:
         Backend.more.set()
 
 
+@pytest.mark.root  # nginx buffers bodies in a directory of www-data.
 def test_proxy_timeouts_buffer_sizes_and_next_upstream_are_honored(edge: IngressHarness) -> None:
     edge.backends |= {"gone": "127.0.0.1:1", "both": f"127.0.0.1:1,{edge.backends['web']}"}
     edge.serve(
