@@ -16,6 +16,8 @@ from argosy.explore.run.tracer import Tracer
 from argosy.host import RealClock
 
 TICK_S: Final = 0.025
+ACTIVE_TICK_S: Final = 0.05
+"""The tick after one with activity. A silence needs several ticks anyway, so a shorter one would save no time."""
 WAITING_TICK_S: Final = 0.1
 """The tick while the operator starts or a longer silence is awaited, where precision would only cost CPU time."""
 SLOW_TICK_S: Final = 0.2
@@ -72,6 +74,8 @@ class Activity:
             interval_s = SLOW_TICK_S
         elif self.quiet_s > 2 * WAITING_TICK_S or (self._operators and not self._tracer.is_connected):
             interval_s = WAITING_TICK_S
+        elif not self.quiet_s:
+            interval_s = ACTIVE_TICK_S
         began_s = RealClock.monotonic()
         await asyncio.sleep(interval_s)
         tracer = self._tracer

@@ -41,6 +41,9 @@ class ClusterObjects:
         self._seen_revision = self.version = 0
         """`version` grows whenever any of the objects changes."""
         self._field_changes: Counter[tuple[Ref, str]] = Counter()
+        self._fields: dict[Ref, set[tuple[str, str]]] = {}
+        """The current fields of the objects that have changed, which their next change is compared with."""
+        self._unfinished: set[Ref] = set()
 
     def refresh(self) -> set[Change]:
         """Reread the objects from the API server's watch caches, and return what changed, ignoring timestamps and
@@ -51,9 +54,10 @@ class ClusterObjects:
         self._seen_revision = self._context.feeder.revision
         if since == self._seen_revision:
             return changes
-        for served in {id(item.cache): item for item in self._context.resources.all()}.values():
+        changed = (item for item in self._context.resources.all() if item.cache.changed_revision > since)
+        for served in {id(item.cache): item for item in changed}.values():
             resource = resource_name(served)
-            if served.cache.changed_revision <= since or is_bookkeeping(resource):
+            if is_bookkeeping(resource):
                 continue
             old = self._by_resource.get(resource, {})
             new = self._by_resource[resource] = {
@@ -62,17 +66,23 @@ class ClusterObjects:
             self.version += 1
             for ref in old.keys() | new.keys():
                 if old.get(ref) is not new.get(ref):
-                    changes |= {(resource, path) for path in self._compare(ref, old.get(ref), new.get(ref))}
+                    changes |= {(resource, path) for path in self._note_change(ref, old.get(ref), new.get(ref))}
         return changes - self._trace.restless
 
-    def _compare(self, ref: Ref, old: JsonObject | None, new: JsonObject | None) -> set[str]:
+    def _note_change(self, ref: Ref, old: JsonObject | None, new: JsonObject | None) -> set[str]:
+        """Record an object's new version, and return the paths of the fields that changed."""
+        old_fields = self._fields.pop(ref, None)
+        self._unfinished.discard(ref)
         if new is not None:
             self.remember(ref, new)
+            if meta.is_deleting(new) or (ref.resource == "pods" and _is_starting(new)):
+                self._unfinished.add(ref)
         if old is None or new is None or meta.uid(old) != meta.uid(new):
             return {""}
         if ref.kind == "CustomResourceDefinition":  # Its schema is too large to compare on every change.
             return {"spec"}
-        paths = {path for path, _ in set(flatten(old)) ^ set(flatten(new))}
+        self._fields[ref] = set(flatten(new))
+        paths = {path for path, _ in (old_fields or set(flatten(old))) ^ self._fields[ref]}
         self._field_changes.update((ref, path) for path in paths)
         return paths
 
@@ -117,9 +127,7 @@ class ClusterObjects:
         """Count the objects that are about to change by themselves: terminating objects, starting pods and pods that
         run a Job.
         """
-        return sum(
-            meta.is_deleting(obj) or (ref.resource == "pods" and _is_starting(obj)) for ref, obj in self.snapshot()
-        )
+        return len(self._unfinished)
 
     def awaits_finalizer(self, deleted: Collection[Ref]) -> bool:
         """Return whether a deletion is still pending.

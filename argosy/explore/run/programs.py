@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from argosy.explore.run.thread_states import ThreadStates
 from argosy.host import RealClock
 from argosy.recording.text_redaction import redact_text
 
@@ -42,6 +43,7 @@ class Program:
         self._partial_line = b""
         self._pids: list[int] = []
         self._checks = 0
+        self._threads = ThreadStates()
 
     @property
     def is_started(self) -> bool:
@@ -86,6 +88,7 @@ class Program:
         self._read_output()
         asyncio.get_running_loop().remove_reader(self._output)
         self._output.close()
+        self._threads.close()
         self._process = None
 
     def describe_exit(self) -> str:
@@ -109,13 +112,8 @@ class Program:
         if self._checks % RESCAN_EVERY == 0:
             self._pids = self._list_processes()
         self._checks += 1
-        for pid in reversed(self._pids) if self._process else ():  # The first is usually a waiting shell.
-            with contextlib.suppress(OSError):
-                for thread in os.listdir(f"/proc/{pid}/task"):
-                    with open(f"/proc/{pid}/task/{thread}/stat", "rb", buffering=0) as file:
-                        if file.read(256).rpartition(b") ")[2][:1] in (b"R", b"D"):
-                            return True
-        return False
+        # The first process is usually a waiting shell.
+        return self._process is not None and self._threads.has_runnable(reversed(self._pids))
 
     def read_cpu_s(self) -> float:
         """Return the CPU time used by the program's processes, as `is_busy` last listed them."""
