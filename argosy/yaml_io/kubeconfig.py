@@ -6,8 +6,11 @@ Tools that write with PyYAML leave names such as `y` and `1e3` unquoted. kubectl
 
 from __future__ import annotations
 
+import contextlib
 import json
 from typing import Any, Final
+
+import orjson
 
 from argosy.yaml_io.reader import load
 
@@ -16,6 +19,8 @@ _NOT_STRINGS: Final = ("insecure-skip-tls-verify", "disable-compression", "provi
 
 def load_kubeconfig(source: bytes) -> Any:
     """Return the kubeconfig's data, or None if it is empty. Raises YamlError."""
+    with contextlib.suppress(orjson.JSONDecodeError):
+        return orjson.loads(source)  # JSON quotes its names, and this spares a client the slow import of PyYAML.
     return _with_spellings(load(source), load(source, as_written=True))
 
 
