@@ -20,6 +20,7 @@ from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.control_plane.apiserver.access.auth.key_refresh import KeyRefresh
 from argosy.control_plane.apiserver.access.auth.signing_keys import VerificationKey, encode_base64url
+from argosy.control_plane.apiserver.access.auth.tokens import MIN_EXPIRATION_S
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
@@ -31,7 +32,6 @@ CALL_TIMEOUT_S: Final = 10.0
 STARTUP_TIMEOUT_S: Final = 60.0
 STARTUP_RETRY_S: Final = 0.25
 FAILED_REFRESH_RETRY_S: Final = 10.0
-MIN_LIFETIME_S: Final = 600
 MAX_KEY_ID_CHARS: Final = 1024
 _FAILURES: Final = (RpcError, DecodeError, UnsupportedAlgorithm, ValueError)
 log = logs.get("apiserver.auth.external_signer")
@@ -64,10 +64,10 @@ class ExternalSigner:
             limit_s = pb.MetadataResponse.FromString(await self._call("Metadata")).max_token_expiration_seconds
         except _FAILURES as error:
             raise ValueError(f"cannot use --service-account-signing-endpoint: {describe_error(error)}") from None
-        if limit_s < (needed_s := max(MIN_LIFETIME_S, int(configured_lifetime_s))):
+        if limit_s < (needed_s := max(MIN_EXPIRATION_S, int(configured_lifetime_s))):
             raise ValueError(
                 f"the tokens of --service-account-signing-endpoint last at most {limit_s} s, but {needed_s} s are "
-                f"needed; its limit must reach {MIN_LIFETIME_S} s and --service-account-max-token-expiration"
+                f"needed; its limit must reach {MIN_EXPIRATION_S} s and --service-account-max-token-expiration"
             )
         self.max_lifetime_s = limit_s
 

@@ -29,6 +29,8 @@ LEGACY_CLAIM_PREFIX: Final = "kubernetes.io/serviceaccount/"
 SERVICE_ACCOUNT_USER_PREFIX: Final = "system:serviceaccount:"
 MAX_CACHED_TOKENS: Final = 2048
 MAX_TOKEN_CHARS: Final = 16 << 10
+MIN_EXPIRATION_S: Final = 600
+"""The shortest lifetime that a TokenRequest may ask for."""
 CLOCK_SKEW_LEEWAY_S: Final = 10
 DELETION_GRACE_S: Final = 60
 """How long a token stays valid after the deletionTimestamp of a bound object that still exists."""

@@ -13,7 +13,7 @@ from argosy import versions
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.node_authorizer import is_node_user, node_name
 from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
-from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, ServiceAccountTokens
+from argosy.control_plane.apiserver.access.auth.tokens import MIN_EXPIRATION_S, BoundObject, ServiceAccountTokens
 from argosy.control_plane.apiserver.pipeline.admission.plugins.service_account import TOKEN_EXPIRATION_S
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
@@ -24,7 +24,6 @@ from argosy.objects.types import JsonObject
 
 TOKEN_REQUEST_KIND: Final = body.ExpectedKind("authentication.k8s.io", "v1", "TokenRequest")
 DEFAULT_EXPIRATION_S: Final = 3600
-MIN_EXPIRATION_S: Final = 600
 MAX_EXPIRATION_S: Final = 1 << 32
 EXTENDED_EXPIRATION_S: Final = 365 * 86400
 
