@@ -26,6 +26,7 @@ from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.devices import plugins as device_plugins
 from argosy.node_agent.faults.injector_client import InjectorClient, NodeAccess
+from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
 from argosy.node_agent.kubelet_api.healthz import Healthz
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.statistics import KubeletStats, MachineStats, StatsProvider
@@ -190,6 +191,7 @@ async def main(config: Config) -> None:
             client=client,
             health=health,
             shims=ContainerdShims(config.runtime_endpoint),
+            checkpoints=ContainerCheckpoints(runtime, config.root_dir, host.clock),
         )
         jobs.append(_serve(server, certificates))
     try:

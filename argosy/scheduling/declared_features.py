@@ -16,7 +16,8 @@ from argosy.objects.types import JsonObject
 POD_LEVEL_RESIZE: Final = "InPlacePodLevelResourcesVerticalScaling"
 INIT_CONTAINER_RESIZE: Final = "InPlacePodVerticalScalingInitContainers"
 RESTART_ALL_CONTAINERS: Final = "RestartAllContainersOnContainerExits"
-KUBELET_FEATURES: Final = (POD_LEVEL_RESIZE, INIT_CONTAINER_RESIZE, RESTART_ALL_CONTAINERS)
+WEBSOCKETS: Final = "ExtendWebSocketsToKubelet"
+KUBELET_FEATURES: Final = (WEBSOCKETS, POD_LEVEL_RESIZE, INIT_CONTAINER_RESIZE, RESTART_ALL_CONTAINERS)
 """The features that Argosy's kubelet implements, sorted."""
 
 

@@ -43,6 +43,7 @@ GATES: Final = {
     "ComponentFlagz": Gate("off off off on"),
     "ComponentStatusz": Gate("off off off on"),
     "ConstrainedImpersonation": Gate("- - off on"),
+    "ContainerCheckpoint": Gate("on on on on"),
     "ContainerRestartRules": Gate("- off on on", fields="Container.restartPolicyRules"),
     "ContainerStopSignals": Gate("off off off off", fields="Container.lifecycle.stopSignal", is_implemented=False),
     "CustomCPUCFSQuotaPeriod": Gate("off off off on"),
@@ -103,6 +104,7 @@ GATES: Final = {
         resource="resourceclaims.resource.k8s.io",
     ),
     "EnvFiles": Gate("- off on on", fields="Container.env.*.valueFrom.fileKeyRef"),
+    "ExtendWebSocketsToKubelet": Gate("- - - on", needs="NodeDeclaredFeatures"),
     "ExternalServiceAccountTokenSigner": Gate("off on on ON"),
     "GenericWorkload": Gate("- - off off", fields="PodSpec.schedulingGroup", is_implemented=False),
     "HPAConfigurableTolerance": Gate(
@@ -196,7 +198,7 @@ FIXED_GATES: Final = {
     "PersistentVolumeClaimUnusedSinceTime PodLevelResourceManagers PodsAPI ShardedListAndWatch "
     "TopologyAwareWorkloadScheduling WorkloadAwarePreemption WorkloadWithJob",
     "- - - on": "AllowServiceExternalIPs AtomicFIFO ClientsAllowCARotation ClientsAllowTLSCacheGC "
-    "DeclarativeValidationBeta ExtendWebSocketsToKubelet PLEGOnDemandRelist "
+    "DeclarativeValidationBeta PLEGOnDemandRelist "
     "StaleControllerConsistencyDaemonSet "
     "StaleControllerConsistencyJob StaleControllerConsistencyReplicaSet "
     "StaleControllerConsistencyStatefulSet UnlockWhileProcessingFIFO",
@@ -264,7 +266,7 @@ FIXED_GATES: Final = {
     "on on on ON": "DeclarativeValidation DisableNodeKubeProxyVersion InOrderInformers KubeletFineGrainedAuthz "
     "ProcMountType SELinuxMountReadWriteOncePod TopologyManagerPolicyOptions",
     "on on on on": "APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth "
-    "CPUManagerPolicyBetaOptions ContainerCheckpoint ContextualLogging "
+    "CPUManagerPolicyBetaOptions ContextualLogging "
     "DisableCPUQuotaWithExclusiveCPUs GracefulNodeShutdown "
     "GracefulNodeShutdownBasedOnPodPriority KubeletSeparateDiskGC LoggingBetaOptions "
     "OpenAPIEnums PodDeletionCost PodReadyToStartContainersCondition PortForwardWebsockets "

@@ -70,6 +70,13 @@ class ContainerRef:
     running: bool
 
 
+def has_container(pod: JsonObject, name: str) -> bool:
+    """Return whether the pod's spec has a regular, init or ephemeral container with this name."""
+    spec = pod.get("spec") or {}
+    kinds = ("containers", "initContainers", "ephemeralContainers")
+    return any(item["name"] == name for kind in kinds for item in spec.get(kind) or ())
+
+
 class ContainerLookup:
     """Finds pods and containers. Methods raise LookupFailure, or RuntimeFailure if the runtime is unavailable."""
 
@@ -121,9 +128,7 @@ class ContainerLookup:
     async def find_log_source(self, namespace: str, name: str, container: str, *, previous: bool) -> ContainerRef:
         """Return the container whose log is requested: the latest that ran, or the one before if `previous`."""
         pod = await self.find_pod(namespace, name)
-        spec = pod.get("spec") or {}
-        kinds = ("containers", "initContainers", "ephemeralContainers")
-        if container not in {item["name"] for kind in kinds for item in spec.get(kind) or ()}:
+        if not has_container(pod, container):
             raise LookupFailure(404, f'container "{container}" not found in pod "{name}"')
         found = await self._attempts(pod, container)
         ran = [

@@ -1,8 +1,8 @@
 """The kubelet's HTTPS API: logs, exec, attach, port-forward, pods and stats.
 
 `access.py` decides who is allowed in. The web framework is imported when the first client connects, to keep an idle
-node small. Exec, attach and port-forward relay the upgraded connection unchanged to the runtime's streaming server,
-as upstream's kubelet does, so the two are interchangeable.
+node small. Exec, attach and port-forward relay the upgraded connection to the runtime's streaming server, as
+upstream's kubelet does, so the two are interchangeable. Only the protocols of `websockets.py` are translated.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from argosy.daemon.zpages import ZPages
 from argosy.host import Host
 from argosy.node_agent.kubelet_api import host_logs
 from argosy.node_agent.kubelet_api.access import AccessChecker
+from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
 from argosy.node_agent.kubelet_api.client_ca import ReloadingClientCaContext
 from argosy.node_agent.kubelet_api.container_lookup import ContainerLister, ContainerLookup, KnownPods, LookupFailure
 from argosy.node_agent.kubelet_api.healthz import Healthz
@@ -100,6 +101,7 @@ class KubeletServer:
         client: Client | None = None,
         health: Healthz | None = None,
         shims: ShimManager | None = None,
+        checkpoints: ContainerCheckpoints | None = None,
     ) -> None:
         """Create the kubelet's HTTPS API server.
 
@@ -115,6 +117,7 @@ class KubeletServer:
         self._pages = ZPages("kubelet", config, host.clock, ("/configz", "/healthz", "/metrics"))
         self._stats = statistics
         self._health = health
+        self._checkpoints = checkpoints
         self._shims = shims or ShimManager()
         self.address: tuple[str, int] = ("", 0)
         self.listening = asyncio.Event()
@@ -175,11 +178,10 @@ class KubeletServer:
             "exec": self._exec,
             "attach": self._attach,
             "portForward": self._port_forward,
+            "checkpoint": self._checkpoint,
         }.get(parts[0])
         if handler is not None:
             return await handler(request, parts[1:])
-        if parts[0] == "checkpoint":
-            return _text(501, "container checkpoints (ContainerCheckpoint) are not supported")
         if request.method != "GET":
             return _text(405, "method not allowed")
         match parts:
@@ -266,16 +268,25 @@ class KubeletServer:
             await response.write_eof()
         return response
 
+    async def _checkpoint(self, request: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
+        if len(parts) != 3 or self._checkpoints is None or not versions.is_enabled("ContainerCheckpoint"):
+            return _text(404, "404 page not found")
+        if request.method != "POST":
+            return _text(405, "method not allowed")
+        namespace, pod, container = parts
+        timeout = request.query.getall("timeout", ["0"])[-1]
+        return _json({"items": [await self._checkpoints.create(self._lookup, namespace, pod, container, timeout)]})
+
     async def _exec(self, request: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         ref, options = await self._container(request, parts)
         if not options.command:
             return _text(400, "you must specify at least 1 command")
         url = await self._streams.exec(ref, options)
         if not options.stdin:
-            return await self._proxy_stream(request, url)
+            return await self._proxy_stream(request, url, options)
         discarding = background.spawn(self._keep_discarding_unread_input(ref), "exec input")
         try:
-            return await self._proxy_stream(request, url)
+            return await self._proxy_stream(request, url, options)
         finally:
             discarding.cancel()
 
@@ -286,7 +297,7 @@ class KubeletServer:
 
     async def _attach(self, request: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         ref, options = await self._container(request, parts)
-        return await self._proxy_stream(request, await self._streams.attach(ref, options))
+        return await self._proxy_stream(request, await self._streams.attach(ref, options), options)
 
     async def _container(self, request: web.BaseRequest, parts: list[str]) -> tuple[str, remotecommand.ExecOptions]:
         """Return the container ID and stream options for a request to `/exec/NAMESPACE/POD[/UID]/CONTAINER`."""
@@ -312,21 +323,31 @@ class KubeletServer:
         sandbox = await self._lookup.find_sandbox_id(parts[0], parts[1], parts[2] if len(parts) == 3 else "")
         return await self._proxy_stream(request, await self._streams.port_forward(sandbox, ports))
 
-    async def _proxy_stream(self, request: web.BaseRequest, url: str) -> web.StreamResponse:
+    async def _proxy_stream(
+        self, request: web.BaseRequest, url: str, options: remotecommand.ExecOptions | None = None
+    ) -> web.StreamResponse:
         """Forward an exec, attach or port-forward request to the container runtime's streaming server at `url`.
 
         If that server upgrades the connection, relay bytes between it and the client until the stream ends. Otherwise
-        return an error response.
+        return an error response. `options` is None for a port-forward.
         """
         if "upgrade" not in request.headers.get("Connection", "").lower():
             return _text(400, "Upgrade request required")
+        from argosy.node_agent.kubelet_api import websockets
+
         where, path = parse_streaming_url(url)
-        headers = [(name, value) for name, value in request.headers.items() if name.lower() in UPGRADE_HEADERS]
-        response = await http1.send(where, request.method, path, headers)
+        if is_translated := websockets.needs_translation(request, options):
+            response = await http1.send(where, "POST", path, websockets.build_spdy_headers(options))
+        else:
+            headers = [(name, value) for name, value in request.headers.items() if name.lower() in UPGRADE_HEADERS]
+            response = await http1.send(where, request.method, path, headers)
         if response.status != 101:
             text = await response.error_text()
             response.close()
             return _text(response.status if response.status >= 400 else 502, text)
+        if is_translated:
+            with contextlib.closing(response):
+                return await websockets.translate(request, response, options)
         transport = request.transport
         if transport is None:
             response.close()

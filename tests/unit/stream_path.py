@@ -30,6 +30,7 @@ from argosy.control_plane.apiserver.edges.streaming import routes
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.host import real_host
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
+from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.runtime.interface import Container, ContainerState, ContainerStatus, RuntimeFailure, Sandbox
 from argosy.objects.errors import ApiError
@@ -130,6 +131,11 @@ class ProcessRuntime:
 
     async def container_stats(self) -> list[Any]:
         return []
+
+    async def call(self, method: str, request: Any, response_type: Any, *, timeout_s: float) -> Any:
+        assert method == "CheckpointContainer"
+        Path(request.location).write_text(f"{request.container_id} within {request.timeout} s")
+        return response_type()
 
     async def start(self) -> None:
         self._server = await asyncio.start_server(self._connection, "127.0.0.1", 0)
@@ -343,7 +349,8 @@ async def _within(folder: Path, test: Callable[[StreamPath], Awaitable[None]]) -
         client_ca=pki.ca,
     )
     pods = SinglePodSource(pod)
-    kubelet = KubeletServer(config, real_host(), runtime, pods, runtime, "node-1")
+    checkpoints = ContainerCheckpoints(runtime, str(folder), real_host().clock)
+    kubelet = KubeletServer(config, real_host(), runtime, pods, runtime, "node-1", checkpoints=checkpoints)
     serving_task = asyncio.ensure_future(kubelet.run())
     await kubelet.listening.wait()
     node = {

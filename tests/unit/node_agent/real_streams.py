@@ -5,16 +5,20 @@
 
 import asyncio
 import os
+import re
+import tarfile
 from pathlib import Path
 
+import aiohttp
 import orjson
 
 from argosy import logs
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
+from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.streams import CriStreams
-from argosy.streaming.remotecommand import CLOSE_CHANNEL, STDIN, STDOUT, ExecOptions, exit_code
+from argosy.streaming.remotecommand import CLOSE_CHANNEL, PROTOCOL_V5, STDIN, STDOUT, ExecOptions, exit_code
 from tests.unit.node_agent.node_world import NODE, make_pod
 from tests.unit.node_agent.real_node import NODE_IP, RealWorld, become_node, run_on_real_node
 from tests.unit.stream_path import ApiServerEndpoint, Kubectl, Pki, kubectl_binaries, run_api_server_endpoint
@@ -38,18 +42,42 @@ async def check_streams(world: RealWorld) -> None:
         server_key=files[1],
         client_ca=pki.ca,
     )
-    server = KubeletServer(config, world.host, world.cri, world.agent.pods, CriStreams(world.cri), NODE)
+    checkpoints = ContainerCheckpoints(world.cri, world.folder, world.host.clock)
+    server = KubeletServer(
+        config, world.host, world.cri, world.agent.pods, CriStreams(world.cri), NODE, checkpoints=checkpoints
+    )
     task = asyncio.ensure_future(server.run())
     pod = world.api.one("pods", "default/web")
     node = world.api.one("nodes", NODE)
     try:
         async with run_api_server_endpoint(pki, pod, node) as path:
             await check_with_session(path, pod, node)
+            await check_at_the_kubelet(path)
             for kubectl in dict.fromkeys([*kubectl_binaries()[:1], *kubectl_binaries()[-1:]]):
                 await check_with_kubectl(Kubectl(path, kubectl, Path(world.folder)))
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
+
+
+async def check_at_the_kubelet(path: ApiServerEndpoint) -> None:
+    """containerd speaks no WebSocket v5 itself, and a checkpoint is reported only if it has made one."""
+    connector = aiohttp.TCPConnector(ssl=path.dialer.tls_context)
+    async with aiohttp.ClientSession(f"https://{NODE_IP}:10250", connector=connector) as session:
+        url = "/exec/default/web/main?command=cat&input=1&output=1"
+        async with session.ws_connect(url, protocols=[PROTOCOL_V5]) as socket:
+            await socket.send_bytes(bytes((STDIN,)) + b"hello")
+            await socket.send_bytes(bytes((CLOSE_CHANNEL, STDIN)))
+            *output, status = [message.data async for message in socket]
+        assert (b"".join(data[1:] for data in output), exit_code(orjson.loads(status[1:]))) == (b"hello", 0)
+        async with session.post("/checkpoint/default/web/main") as response:
+            if response.status == 200:
+                assert tarfile.is_tarfile((await response.json())["items"][0])
+            else:
+                assert response.status == 500
+                assert re.search(
+                    "checkpointing of default/web/main failed .*(?i:CheckpointContainer|criu)", await response.text()
+                )
 
 
 async def check_with_session(path: ApiServerEndpoint, pod: dict, node: dict) -> None:

@@ -46,6 +46,7 @@ def test_node_declares_its_features():
     async def scene(world):
         declared = meta.status(world.api.one("nodes", NODE))["declaredFeatures"]
         assert declared == [
+            "ExtendWebSocketsToKubelet",
             "InPlacePodLevelResourcesVerticalScaling",
             "InPlacePodVerticalScalingInitContainers",
             "RestartAllContainersOnContainerExits",

@@ -26,6 +26,7 @@ from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.streaming import remotecommand
+from argosy.streaming.exec_session import ExecSession
 from argosy.tasks import background
 
 MAX_OPTIONS_BYTES: Final = 1 << 20
@@ -102,9 +103,7 @@ class GrpcPodStreams:
             await background.cancel_and_wait(incoming)
             await running.close()
 
-    async def _begin(
-        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None
-    ) -> nodes.ExecSession:
+    async def _begin(self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None) -> ExecSession:
         """Start the command that a gRPC Exec call asks for, and return its session with the kubelet.
 
         The first message in `requests` names the pod and the exec options. The call is authorized and passes
@@ -135,7 +134,7 @@ async def _drain_requests(requests: AsyncIterator[bytes]) -> None:
                 pass
 
 
-async def _forward(requests: AsyncIterator[bytes], running: nodes.ExecSession) -> None:
+async def _forward(requests: AsyncIterator[bytes], running: ExecSession) -> None:
     """Forward the client's frames to the command, and close its stdin when they end."""
     async for body in requests:
         frame = pb.ExecFrame.FromString(body)

@@ -14,14 +14,12 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import binascii
 import contextlib
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import Final
 
-import orjson
-from aiohttp import WSMsgType, web
+from aiohttp import web
 
 from argosy.base import component_pods
 from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_proxyable
@@ -36,18 +34,15 @@ from argosy.control_plane.apiserver.edges.streaming.request_state import (
 )
 from argosy.objects import errors as status
 from argosy.objects.types import JsonObject
-from argosy.streaming import http1, remotecommand
+from argosy.streaming import http1, remotecommand, websocket
+from argosy.streaming.exec_session import spdy_headers
 from argosy.streaming.pipe import hijack_connection, relay, relay_session
 from argosy.streaming.remotecommand import (
-    ERROR_CHANNEL,
     PORT_FORWARD_PROTOCOL,
     PORT_FORWARD_TUNNEL_PROTOCOL,
-    RESIZE_CHANNEL,
-    STDIN,
 )
 from argosy.tasks import background
 
-MAX_MESSAGE_BYTES: Final = 32 << 20
 FORWARDED_UPGRADE_HEADERS: Final = (
     "connection",
     "upgrade",
@@ -104,14 +99,14 @@ async def serve_component_stream(
     wire, transport = requested_upgrade(request), request.transport
     if wire == "websocket":
         socket = await _accept(request, _websocket_protocol(request, (PORT_FORWARD_TUNNEL_PROTOCOL,)))
-        await forward_ports(_SocketPipe(socket), host)
+        await forward_ports(websocket.SocketPipe(socket), host)
         await socket.close()
         return socket
     if wire != "spdy/3.1" or transport is None:
         raise status.bad_request("Upgrade request required")
     client = hijack_connection(transport, request.protocol)
     try:
-        headers = dict(nodes.spdy_headers((PORT_FORWARD_PROTOCOL,)))
+        headers = dict(spdy_headers((PORT_FORWARD_PROTOCOL,)))
         await client.write(http1.encode_response_headers(101, "Switching Protocols", headers))
         audit_response_started(request, 101)
         await forward_ports(client, host)
@@ -205,67 +200,15 @@ async def _command(
     running = await nodes.open_exec(dialer, pod, node, options, command=command)
     try:
         socket = await _accept(request, protocol)
-        await _translate(socket, running, base64_coded="base64" in protocol, plain_status="v" not in protocol)
+        await websocket.translate(
+            socket, running, base64_coded="base64" in protocol, plain_status="v" not in protocol
+        )
     finally:
         await running.close()
     # With no other reader left, this discards input until the client confirms the close. Closing earlier would reset
     # the connection and destroy the output in flight.
     await socket.close()
     return socket
-
-
-async def _translate(
-    socket: web.WebSocketResponse, running: nodes.ExecSession, *, base64_coded: bool, plain_status: bool
-) -> None:
-    """Relay an exec or attach between the client's WebSocket and the kubelet's SPDY session, `running`.
-
-    This continues until the command ends or the client disconnects. `base64_coded` selects base64 text messages
-    instead of binary ones. With `plain_status`, the command's final Status is sent as a plain error message instead
-    of JSON.
-    """
-
-    async def show(channel: int, data: bytes) -> None:
-        if base64_coded:
-            await socket.send_str(str(channel) + base64.b64encode(data).decode())
-        else:
-            await socket.send_bytes(bytes((channel,)) + data)
-
-    async def incoming() -> None:
-        async for message in socket:
-            if message.type not in (WSMsgType.BINARY, WSMsgType.TEXT) or not message.data:
-                continue
-            frame = _frame(message.data, base64_coded)
-            if frame is not None:
-                await running.send(*frame)
-
-    async def outgoing() -> None:
-        writable = [
-            channel for channel in running.options.channels() if channel not in (STDIN, ERROR_CHANNEL, RESIZE_CHANNEL)
-        ]
-        await show(min(writable, default=ERROR_CHANNEL), b"")
-        async with contextlib.aclosing(running.output()) as output:
-            async for channel, data in output:
-                if channel == ERROR_CHANNEL and plain_status:
-                    found = orjson.loads(data)
-                    data = b"" if found.get("status") == "Success" else str(found.get("message", "")).encode()
-                await show(channel, data)
-
-    with contextlib.suppress(ConnectionError):
-        await background.wait_first(incoming(), outgoing())
-
-
-def _frame(data: str | bytes, base64_coded: bool) -> tuple[int, bytes] | None:
-    """Decode a WebSocket message into (channel, data), or return None if it is malformed."""
-    if not base64_coded:
-        raw = data.encode() if isinstance(data, str) else data
-        return raw[0], raw[1:]
-    text = data.decode("latin-1") if isinstance(data, bytes) else data
-    if not text[0].isdigit():
-        return None
-    try:
-        return int(text[0]), base64.b64decode(text[1:], validate=True)
-    except (binascii.Error, ValueError):
-        return None
 
 
 async def _port_forward(
@@ -286,40 +229,15 @@ async def _port_forward(
             raise status.bad_request('query parameter "ports" is required')
         path += "?" + "&".join(f"port={port}" for port in ports)
         return await _relay_upgrade(request, pod, node, path, "portforward", dialer)
-    headers = nodes.spdy_headers((PORT_FORWARD_PROTOCOL,))
+    headers = spdy_headers((PORT_FORWARD_PROTOCOL,))
     upstream = await nodes.upgrade_connection(dialer, node, pod, path, "portforward", headers, "POST")
     try:
         socket = await _accept(request, protocol)
-        await relay(_SocketPipe(socket), upstream.pipe())
+        await relay(websocket.SocketPipe(socket), upstream.pipe())
         await socket.close()
     finally:
         upstream.close()
     return socket
-
-
-class _SocketPipe:
-    """Presents a WebSocket's binary messages as a byte pipe."""
-
-    def __init__(self, socket: web.WebSocketResponse) -> None:
-        self._socket = socket
-
-    async def read(self) -> bytes:
-        while True:
-            message = await self._socket.receive()
-            if message.type is WSMsgType.BINARY:
-                if message.data:
-                    return bytes(message.data)
-            elif message.type not in (WSMsgType.TEXT, WSMsgType.PING, WSMsgType.PONG):
-                return b""
-
-    async def write(self, data: bytes) -> None:
-        await self._socket.send_bytes(data)
-
-    async def close_write(self) -> None:
-        """Do nothing: the handler performs the WebSocket close handshake when the relay ends."""
-
-    def close(self) -> None:
-        """Do nothing: the handler closes the WebSocket."""
 
 
 async def _relay_upgrade(
@@ -379,9 +297,6 @@ def _websocket_protocol(request: web.BaseRequest, supported: Sequence[str]) -> s
 
 
 async def _accept(request: web.BaseRequest, protocol: str) -> web.WebSocketResponse:
-    socket = web.WebSocketResponse(
-        protocols=(protocol,) if protocol else (), max_msg_size=MAX_MESSAGE_BYTES + 1, compress=False
-    )
-    await socket.prepare(request)
+    socket = await websocket.accept(request, protocol)
     audit_response_started(request, socket.status)
     return socket

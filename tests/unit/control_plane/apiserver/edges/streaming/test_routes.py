@@ -5,14 +5,15 @@ from __future__ import annotations
 import asyncio
 import base64
 import contextlib
+from types import SimpleNamespace
 from typing import Any
 
 import aiohttp
 import orjson
 import pytest
 
-from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.streaming import http1, remotecommand
+from argosy.streaming.exec_session import open_exec_streams, spdy_headers
 from argosy.streaming.http1 import Target
 from argosy.streaming.remotecommand import (
     CLOSE_CHANNEL,
@@ -26,6 +27,7 @@ from argosy.streaming.remotecommand import (
     ExecOptions,
 )
 from argosy.streaming.session import SpdySession
+from argosy.streaming.websocket import SocketPipe
 from tests.scene import scene
 from tests.unit.stream_path import stream_path
 
@@ -48,6 +50,11 @@ async def websocket(path: Any, url: str, protocol: str) -> Any:
     ):
         assert (socket.protocol or "") == protocol
         yield socket
+
+
+def kubelet_of(path: Any) -> Any:
+    """Return a path that leads straight to the kubelet, as that of upstream's API server does since 1.36."""
+    return SimpleNamespace(url=f"https://127.0.0.1:{path.kubelet.address[1]}", context=path.dialer.tls_context)
 
 
 async def read_channels(socket: Any) -> dict[int, bytes]:
@@ -101,6 +108,20 @@ async def test_v5_ends_stdin_so_that_cat_ends(path: Any) -> None:
 
 
 @scene(stream_path)
+async def test_the_kubelet_translates_v5_for_the_runtime(path: Any) -> None:
+    url = "/exec/default/web/app?command=sh&command=-c&command=cat%3Bexit%207&input=1&output=1"
+    async with websocket(kubelet_of(path), url, PROTOCOL_V5) as ws:
+        await ws.send_bytes(bytes((STDIN,)) + b"hello")
+        await ws.send_bytes(bytes((CLOSE_CHANNEL, STDIN)))
+        found = await read_channels(ws)
+    assert (found[STDOUT], remotecommand.exit_code(orjson.loads(found[ERROR_CHANNEL]))) == (b"hello", 7)
+    for data in (b"attached", b""):
+        path.runtime.attached.put_nowait(data)
+    async with websocket(kubelet_of(path), "/attach/default/web/app?output=1", PROTOCOL_V5) as ws:
+        assert (await read_channels(ws))[STDOUT] == b"attached"
+
+
+@scene(stream_path)
 async def test_a_message_may_have_32_mebibytes(path: Any) -> None:
     """This is the limit of upstream's WebSocket library. Some clients send a whole file in one message."""
     size = (32 << 20) - 1
@@ -140,10 +161,10 @@ async def test_base64_and_the_oldest_protocol(path: Any) -> None:
 @scene(stream_path)
 async def test_spdy_exec_is_proxied(path: Any) -> None:
     host, port = path.url.removeprefix("https://").split(":")
-    headers = nodes.spdy_headers((PROTOCOL_V4, remotecommand.PROTOCOL_V3))
+    headers = spdy_headers((PROTOCOL_V4, remotecommand.PROTOCOL_V3))
     answer = await http1.send(Target(host, int(port), path.context), "POST", exec_url("cat", stdin=True), headers)
     assert answer.status == 101 and answer.header("x-stream-protocol-version") == PROTOCOL_V4
-    running = await nodes.open_exec_streams(
+    running = await open_exec_streams(
         answer.pipe(), ExecOptions(command=("cat",), stdin=True, stdout=True, stderr=True), PROTOCOL_V4
     )
     await running.send(STDIN, b"abc" * 100_000)
@@ -231,26 +252,15 @@ async def test_port_forward_by_spdy_and_by_tunnel(path: Any) -> None:
         return got
 
     host, edge = path.url.removeprefix("https://").split(":")
-    headers = nodes.spdy_headers((remotecommand.PORT_FORWARD_PROTOCOL,))
+    headers = spdy_headers((remotecommand.PORT_FORWARD_PROTOCOL,))
     answer = await http1.send(Target(host, int(edge), path.context), "POST", url, headers)
     assert answer.status == 101
     assert await through(SpdySession(answer.pipe(), client=True)) == b"HELLO " * 20_000
 
-    class Tunnel:
-        def __init__(self, socket: Any) -> None:
-            self.socket = socket
-
-        async def read(self) -> bytes:
-            message = await self.socket.receive()
-            return message.data if message.type is aiohttp.WSMsgType.BINARY else b""
-
-        async def write(self, data: bytes) -> None:
-            await self.socket.send_bytes(data)
-
-        async def close_write(self) -> None: ...
-
-        def close(self) -> None: ...
-
     async with websocket(path, url, remotecommand.PORT_FORWARD_TUNNEL_PROTOCOL) as ws:
-        assert await through(SpdySession(Tunnel(ws), client=True)) == b"HELLO " * 20_000
+        assert await through(SpdySession(SocketPipe(ws), client=True)) == b"HELLO " * 20_000
+    async with websocket(
+        kubelet_of(path), "/portForward/default/web", remotecommand.PORT_FORWARD_TUNNEL_PROTOCOL
+    ) as ws:
+        assert await through(SpdySession(SocketPipe(ws), client=True)) == b"HELLO " * 20_000
     server.close()
