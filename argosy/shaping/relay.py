@@ -26,6 +26,8 @@ from argosy.shaping.ceiling import OVERFLOWED, LoadMeter
 
 PLAN_TIMEOUT_S: Final = 15.0
 POLL_S: Final = 0.005
+MAX_SLEEP_S: Final = 1.0
+"""An idle relay wakes up this often, so that it can be told from one that hangs."""
 BUFFER_BYTES: Final = 8 << 20
 _RELOAD: Final = signal.SIGURG
 """Ignored by default, so it cannot kill a relay that is still starting."""
@@ -98,8 +100,8 @@ def serve(relay: Relay, files: RelayFiles, clock: Clock) -> None:
     overflows = 0
     due_s = math.inf
     while (now_s := clock.monotonic()) < relay.end_s:
-        wait_s = max(0.0, min(due_s, relay.end_s) - now_s)
-        ready, _, _ = select.select([signals, *relay.descriptors()], [], [], None if wait_s == math.inf else wait_s)
+        wait_s = max(0.0, min(due_s - now_s, relay.end_s - now_s, MAX_SLEEP_S))
+        ready, _, _ = select.select([signals, *relay.descriptors()], [], [], wait_s)
         if signals in ready:
             if signal.SIGTERM in os.read(signals, 1024):
                 return

@@ -14,6 +14,7 @@ from argosy.base.errors import describe_error
 from argosy.base.optional_dependencies import install_command
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Outcome
+from argosy.node_agent.faults.hangs import HangDetector
 from argosy.node_agent.faults.http.interception import Interception
 from argosy.node_agent.faults.http.mailbox import Assignment, Mailbox, Report, unexpired
 from argosy.node_agent.faults.injection import Injection
@@ -39,6 +40,7 @@ class HttpFaults:
         self._directory = directory
         self._workers = Workers(directory)
         self._failures: dict[str, _Failure] = {}
+        self._hangs: dict[str, HangDetector] = {}
 
     def apply(self, injections: list[Injection]) -> dict[str, Outcome]:
         """Make exactly these injections active, and return the outcomes by ID. Raises OSError if healing fails."""
@@ -51,6 +53,7 @@ class HttpFaults:
             key: each for key, each in self._failures.items() if key in wanted and now_s < each.retry_at_s
         }
         self._heal([path.stem for path in self._directory.glob("*.assignment") if path.stem not in wanted])
+        self._hangs = {key: self._hangs.get(key) or HangDetector(self._clock) for key in wanted}
         lapses: dict[str, Outcome] = {}
         for key in wanted.keys() - self._failures.keys():
             lapses |= self._find_lapses(key)
@@ -76,9 +79,14 @@ class HttpFaults:
         return self._mailbox(key).report.read() or Report()
 
     def _find_lapses(self, key: str) -> dict[str, Outcome]:
-        """Return why each injection that a proxy had applied has ended, or nothing if the proxy still runs."""
-        if self._workers.pid(key):
-            return {}
+        """Return why each injection that a proxy had applied has ended, after killing the proxy if it hangs."""
+        if pid := self._workers.pid(key):
+            if not (ran_at_s := self._hangs[key].check(pid)):
+                return {}
+            self._workers.stop(key)
+            return dict.fromkeys(
+                self._report(key).handled, Outcome(lapse="the HTTP proxy hung", intact_at_s=ran_at_s)
+            )
         report = self._report(key)
         reason = "the pod's iptables rules were removed" if report.rules_seen_s else "the HTTP proxy exited"
         return dict.fromkeys(report.handled, Outcome(lapse=reason, intact_at_s=report.rules_seen_s))

@@ -14,6 +14,7 @@ from argosy.base.errors import describe_error
 from argosy.files import atomic_file
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Outcome
+from argosy.node_agent.faults.hangs import HangDetector
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import netem_links, queue_rules, rules, shapes
 from argosy.node_agent.faults.workers import Workers
@@ -28,6 +29,7 @@ STOP_GRACE_S: Final = 2.0
 RETRY_S: Final = 5.0
 RULES_REMOVED: Final = "another program removed or changed its packet rules"
 RELAY_DIED: Final = "the process that shapes its packets died"
+RELAY_HUNG: Final = "the process that shapes its packets hung"
 
 
 class _Applied(msgspec.Struct):
@@ -46,6 +48,7 @@ class NetworkEffect:
     def __init__(self, host: Host, directory: Path) -> None:
         self._clock = host.clock
         self._workers = Workers(directory)
+        self._hangs = HangDetector(host.clock)
         self._files = RelayFiles(str(directory / RELAY))
         self._checkpoint = directory / "applied.json"
         self._applied = _Applied()
@@ -72,25 +75,31 @@ class NetworkEffect:
         self._overflowed &= {each.id for each in injections}
         warnings = dict.fromkeys(self._overflowed, OVERFLOWED) | self._files.read_warnings()
         outcomes = {
-            each.id: Outcome(self._errors.get(each.id, ""), warnings.get(each.id, ""), lapses.get(each.id, ""))
+            each.id: lapses.get(each.id, Outcome())._replace(
+                error=self._errors.get(each.id, ""), warning=warnings.get(each.id, "")
+            )
             for each in injections
         }
         return {key: outcome for key, outcome in outcomes.items() if any(outcome)}
 
-    def _inspect(self) -> dict[str, str]:
-        """Record netem's overflows, and return why each applied injection that has lapsed did so, by ID."""
+    def _inspect(self) -> dict[str, Outcome]:
+        """Record netem's overflows, kill a relay that hangs, and return the applied injections' lapses by ID."""
         applied = self._applied
+        removed = Outcome(lapse=RULES_REMOVED)
         listing = _list_rules(has_netem=bool(applied.devices))
         if not listing or applied.listing not in ("", listing):
-            return {each.id: RULES_REMOVED for each in applied.injections}
+            return {each.id: removed for each in applied.injections}
         shaped = {each.id: each for each in applied.injections if not shapes.only_drops(each)}
-        if not self._workers.pid(RELAY):
-            return dict.fromkeys(shaped, RELAY_DIED)
+        if not (pid := self._workers.pid(RELAY)):
+            return dict.fromkeys(shaped, Outcome(lapse=RELAY_DIED))
+        if ran_at_s := self._hangs.check(pid):
+            self._workers.stop(RELAY)
+            return dict.fromkeys(shaped, Outcome(lapse=RELAY_HUNG, intact_at_s=ran_at_s))
         if not all(map(queue_rules.are_installed, _ip_versions(list(shaped.values())))):
-            return dict.fromkeys(shaped, RULES_REMOVED)
+            return dict.fromkeys(shaped, removed)
         qdiscs = netem_links.read_qdiscs() if applied.devices else {}
         self._overflowed |= {key for name, key in applied.devices.items() if netem.has_overflowed(qdiscs.get(name))}
-        return {key: RULES_REMOVED for name, key in applied.devices.items() if name not in qdiscs}
+        return {key: removed for name, key in applied.devices.items() if name not in qdiscs}
 
     def _install(self, injections: list[Injection]) -> dict[str, str]:
         """Switch to these injections without a gap, and return the errors by ID."""

@@ -15,6 +15,7 @@ import pytest
 
 from argosy.deploy.linux import netns
 from argosy.host import RealRng, real_host
+from argosy.node_agent.faults import hangs
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.http.effect import HttpFaults
 from argosy.node_agent.faults.injection import Injection
@@ -157,6 +158,17 @@ def test_a_proxy_is_adopted_and_its_death_is_harmless_and_reported(ends, faults,
     assert successor.apply(wanted) == {"80": Outcome(lapse="the HTTP proxy exited")}
     assert peer.get(pod.addresses[0]) == 503
     os.kill(proxy_pid(tmp_path), signal.SIGKILL)
+
+
+def test_a_proxy_that_hangs_is_replaced_and_reported(ends, faults, tmp_path, monkeypatch):
+    pod, peer = ends
+    wanted = [unavailable(pod)]
+    assert faults.apply(wanted) == {}
+    os.kill(proxy_pid(tmp_path), signal.SIGSTOP)
+    monkeypatch.setattr(hangs, "HANG_AFTER_S", 0.2)
+    outcome = wait_until(lambda: faults.apply(wanted))["80"]
+    assert outcome.lapse == "the HTTP proxy hung" and 0 < outcome.intact_at_s < time.time() - 0.2
+    assert peer.get(pod.addresses[0]) == 503
 
 
 def test_a_fault_ends_at_its_deadline_without_the_injector(ends, faults, tmp_path):

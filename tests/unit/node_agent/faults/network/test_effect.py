@@ -14,6 +14,7 @@ from collections.abc import Iterator
 import pytest
 
 from argosy.deploy.linux.polling import wait_until
+from argosy.node_agent.faults import hangs
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.network import effect, netem_links
 from argosy.node_agent.faults.workers import Workers
@@ -176,6 +177,18 @@ def test_lapses_are_repaired_and_reported_once(lab: Lab) -> None:
         assert lab.apply(*faults) == {}
         assert_delays(*slow, 1)
         assert not arrives(*cut)
+
+
+def test_a_relay_that_hangs_is_replaced_and_reported(lab: Lab, monkeypatch) -> None:
+    slow = lab.connect("far")
+    fault = on_pod("slow", DELAY)
+    lab.apply(fault)
+    os.kill(relay_pid(lab), signal.SIGSTOP)
+    monkeypatch.setattr(hangs, "HANG_AFTER_S", 0.2)
+    outcomes = {}
+    assert wait_until(lambda: outcomes.update(lab.apply(fault)) or bool(outcomes), TIMEOUT_S)
+    assert outcomes["slow"].lapse == effect.RELAY_HUNG
+    assert_delays(*slow, 1)
 
 
 def test_the_relay_keeps_its_packets_through_changes_and_releases_them_when_healed(lab: Lab) -> None:
