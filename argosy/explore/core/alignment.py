@@ -86,7 +86,11 @@ def _blame(rows: Sequence[Row], baseline: Baseline, trace: Trace, failure: Failu
         for row, blame in _explain(difference, own):
             row.blame = blame
             return
-    if not failure.differences:
+    if failure.cause[:1] in (("foreign-finalizer",), ("foreign-label",)):  # Only an accepted write can remove one.
+        made = [row for row in writes if row.actual and row.call.is_change and not row.call.subresource]
+        for row in [row for row in made if row.call.target.resource == failure.cause[1]][-1:]:
+            row.blame = "Last write"
+    elif not failure.differences:
         for row in [row for row in writes if row.actual and row.call.code >= 400][-1:]:
             row.blame = "Last failed write"
 

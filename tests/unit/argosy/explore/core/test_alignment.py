@@ -2,6 +2,7 @@
 
 from msgspec.structs import replace
 
+from argosy.base.verdict import Doubt
 from argosy.explore.core.alignment import MAX_ROWS, build_timeline
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Difference, Failure, Finding
@@ -53,7 +54,9 @@ def test_the_page_links_to_the_write_and_escapes_the_operators_text(tmp_path) ->
     failure = Failure("differs", 1, [MISSING], output=["\x1b[31m<script>\udcff"])
     finding = Finding(Point("crash", 1), failure, recording="/results/crash-1.html", timeline=timeline)
     report = Report(["start", "apply"], [finding.point], {finding.point: "failed"}, [finding])
+    report.scenario_doubts = [Doubt("The sample never works.", "")]
     page = render_report(report, str)
+    assert "The sample never works." in page.partition("</header>")[0]
     for part in ('href="crash-1.html#t=1"', 'href="#write-1"', 'id="write-1"', "<pre>&lt;script&gt;</pre>"):
         assert part in page
     (tmp_path / "file").touch()

@@ -181,6 +181,15 @@ def test_the_write_that_best_explains_a_failure_is_blamed(clean, actual, differe
     assert [(row.blame, row.call.verb, row.call.at_s) for row in rows if row.blame] == ([blamed] if blamed else [])
 
 
+@pytest.mark.parametrize("check", ["foreign-finalizer", "foreign-label"])
+def test_a_rejected_write_is_not_blamed_for_removing_what_others_added(check) -> None:
+    calls = [write("update"), write("patch", "status"), Call(1, "patch", ref("Pod", "a"), is_change=True)]
+    calls = [replace(call, at_s=at_s) for at_s, call in enumerate([*calls, write("update", code=409)], start=1)]
+    failure = Failure("problem", 1, cause=(check, APP.resource, ""))
+    blamed = build_timeline(Baseline([trace_of([])]), trace_of([], calls=calls), failure, 0).blamed
+    assert (blamed.blame, blamed.call.at_s) == ("Last write", 1)
+
+
 def test_a_timeline_shows_the_rows_around_the_fault_and_after_the_first_difference() -> None:
     reads = [Call(1, "get", ref("Pod", str(number))) for number in range(100)]
     timeline = align([*reads, Call(2, "get", APP)], reads[:31] + reads[32:], [], fired_s=12)
