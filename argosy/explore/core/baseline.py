@@ -15,7 +15,7 @@ from argosy.explore.core.findings import Difference
 from argosy.explore.core.health import is_unhealthy
 from argosy.explore.core.names import StableNames
 from argosy.explore.core.points import Point
-from argosy.explore.core.states import Objects, State, Values, normalize
+from argosy.explore.core.states import FOREIGN_KEY, Objects, State, Values, normalize
 from argosy.explore.core.trace import READS, Effect, EffectKind, Ref, Step, Trace
 from argosy.objects.types import JsonObject
 
@@ -113,6 +113,8 @@ class Baseline:
                 found.append(Difference("count", ref, "", str(min(counts)), str(_count_of(actual, ref))))
             elif len(counts) == 1 and ref in actual:
                 found += self._compare_fields(ref, [state[ref] for state in states], actual[ref], varying)
+        # An operator may pass another actor's label on to further objects. Any harm from that shows elsewhere.
+        found = [item for item in found if FOREIGN_KEY not in item.path and FOREIGN_KEY not in item.actual]
         return found + list(self._broken_copies(states, actual))
 
     def find_extra_effects(self, trace: Trace, point: Point | None) -> list[Difference]:

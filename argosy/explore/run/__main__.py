@@ -209,7 +209,7 @@ def _become_run(connection: socket.socket, directory: str, job: Job, template: T
         children.become_subreaper()
         os.mkdir(directory)
         logs.setup("warning", f"{directory}/control-plane.log")
-        if job.is_isolated or job.settings.is_offline:
+        if job.has_own_network:
             sandbox.isolate_network()
         # The directory of a recording is fixed when the API server starts.
         if template is None or job.recording_path:

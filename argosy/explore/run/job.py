@@ -49,6 +49,11 @@ class Job(Struct, kw_only=True):
     recording_path: str = ""
     """Where to save the recording if the run fails, without a suffix."""
 
+    @property
+    def has_own_network(self) -> bool:
+        """Whether the run takes place in a network namespace of its own."""
+        return self.is_isolated or self.settings.is_offline
+
 
 class Waiting(Struct, tag=True):
     """A message from a run's process saying that it is only waiting and uses almost no CPU.

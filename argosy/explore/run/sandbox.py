@@ -9,6 +9,7 @@ import socket
 import struct
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Final
 
 import orjson
@@ -80,6 +81,15 @@ def isolate_network() -> None:
     pod_root.unshare(_CLONE_NEWNET)
     with socket.socket() as handle:
         fcntl.ioctl(handle, _SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", _IFF_UP))
+
+
+def count_failed_connections() -> int:
+    """Return how often a program in this network namespace has found no route to a server, or no server."""
+    rows = [line.split() for line in Path("/proc/self/net/snmp").read_text(encoding="ascii").splitlines()]
+    counters = (
+        pair for names, values in zip(rows[::2], rows[1::2], strict=True) for pair in zip(names, values, strict=True)
+    )
+    return sum(int(value) for name, value in counters if name in ("OutNoRoutes", "AttemptFails", "NoPorts"))
 
 
 def choose_port(settings: Settings) -> int:

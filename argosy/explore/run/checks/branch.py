@@ -41,6 +41,8 @@ class Branch:
     report_idle: Callable[[Failure | None], None]
     allows_exit: bool = False
     """Whether it is right for the operator to exit."""
+    was_self_contained: bool = False
+    """Whether the run has a network of its own, in which no connection had failed when the check began."""
 
     @property
     def patience_s(self) -> float:

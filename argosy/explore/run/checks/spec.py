@@ -15,6 +15,7 @@ from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Ref, Step
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.job import read_traces
+from argosy.explore.run.sandbox import count_failed_connections
 from argosy.explore.run.world import RunFailed
 from argosy.host import RealClock
 from argosy.objects import meta
@@ -115,9 +116,12 @@ async def _require_applied(branch: Branch, ref: Ref, earlier: Expected) -> Expec
 async def _require(branch: Branch, find_failure: Callable[[], Failure | None], usual: Expected) -> None:
     """Wait as `Branch.require` does, but raise NotApplicable if the operator keeps failing to reach a server."""
     began_s = RealClock.now()
+    failed_before = count_failed_connections()
     try:
         await branch.require(find_failure)
     except RunFailed:
-        if history.is_cut_off(branch.world.list_logged_errors(since_s=began_s), usual):
+        # An operator that waits for its simulated pods to respond may log nothing.
+        is_waiting = branch.was_self_contained and count_failed_connections() > failed_before
+        if is_waiting or history.is_cut_off(branch.world.list_logged_errors(since_s=began_s), usual):
             raise NotApplicable from None
         raise

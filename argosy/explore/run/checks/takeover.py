@@ -10,6 +10,7 @@ from typing import Final
 from argosy.explore.core.points import CHECKS
 from argosy.explore.run.checks import actors, clean_run, restarts, spec
 from argosy.explore.run.checks.branch import Branch, NotApplicable
+from argosy.explore.run.sandbox import count_failed_connections
 from argosy.explore.run.world import RunFinished
 from argosy.objects.errors import ApiError
 
@@ -69,6 +70,7 @@ class Takeover:
             for program in branch.world.programs:
                 if program.name != "operator":
                     program.send_signal(signal.SIGSTOP)
+            branch.was_self_contained = branch.job.has_own_network and not count_failed_connections()
             branch.world.tracer.step = len(branch.world.trace.steps) - 1
             self._on_start()
             await (spec.play_reference if branch.job.merged_steps else _CHECKS[branch.point.fault])(branch)

@@ -7,6 +7,7 @@ import pytest
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.points import Point
+from argosy.explore.core.states import FOREIGN_KEY
 from argosy.explore.core.trace import Effect, is_bookkeeping
 from tests.unit.argosy.explore.core.traces import make, ref, ref_of, trace_of
 
@@ -30,6 +31,13 @@ def test_a_changed_field_a_missing_object_and_an_extra_object_are_reported() -> 
         "Pod default/stray exists but should not",
         "Secret default/key is missing",
     ]
+
+
+def test_another_actors_label_may_be_passed_on() -> None:
+    clean = {"selector": {"app": "web"}, "seen": "app"}
+    actual = {"selector": {"app": "other", FOREIGN_KEY: "true"}, "seen": f"app,{FOREIGN_KEY}"}
+    found = differences(lambda _: [app(**clean)], [app(**actual)])
+    assert found == ['App default/web has status.selector.app "other" instead of "web"']
 
 
 @pytest.mark.parametrize(

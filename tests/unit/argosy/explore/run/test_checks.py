@@ -1,16 +1,19 @@
 """Test that a check which had nothing to examine is not counted as passed."""
 
 import asyncio
+import socket
 from unittest import mock
 
 import pytest
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks.inputs import aim
+from argosy.explore.core.findings import Failure
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import Edit
 from argosy.explore.run.checks import actors, spec
 from argosy.explore.run.checks.branch import Branch, NotApplicable
+from argosy.explore.run.world import RunFailed
 from argosy.objects.errors import ApiError
 from tests.unit.argosy.explore.core.traces import make, ref_of, trace_of
 
@@ -35,6 +38,23 @@ def test_an_update_is_untested_if_its_spec_does_not_work_on_a_new_object(monkeyp
     asyncio.run(spec.check_update(branch))
     with pytest.raises(NotApplicable):
         asyncio.run(spec.check_update(branch))
+
+
+@pytest.mark.parametrize(("was_self_contained", "expected"), [(True, NotApplicable), (False, RunFailed)])
+def test_a_change_is_untested_if_it_needs_a_server_that_does_not_run(was_self_contained, expected) -> None:
+    async def retry_silently(_find_failure) -> None:
+        with socket.socket() as server, socket.socket() as client:
+            server.bind(("127.0.0.1", 0))
+            assert client.connect_ex(server.getsockname())
+        raise RunFailed(Failure("differs", 1))
+
+    branch = build_branch(aim("spec-change", 1, ref_of(APP), "spec/size", "2"))
+    branch.job.reference_file = ""
+    branch.world.list_logged_errors.return_value = []
+    branch.was_self_contained = was_self_contained
+    branch.require = retry_silently
+    with pytest.raises(expected):
+        asyncio.run(spec.check_change(branch))
 
 
 def test_a_rejection_passes_only_for_a_bad_value() -> None:
