@@ -11,8 +11,9 @@ from typing import Final
 
 from argosy.base.errors import describe_error
 from argosy.host import Clock
-from argosy.node_agent.kubelet_api.container_lookup import ContainerLookup, LookupFailure, has_container
+from argosy.node_agent.kubelet_api.container_lookup import ContainerLookup, LookupFailure
 from argosy.node_agent.kubelet_api.streams import CriCalls
+from argosy.node_agent.pod_spec.containers import find_container
 from argosy.node_agent.runtime.cri import CALL_TIMEOUT_S
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.objects.times import rfc3339
@@ -34,7 +35,7 @@ class ContainerCheckpoints:
 
         `timeout` is the query parameter, in seconds. With 0, the limit is that of other CRI calls.
         """
-        if not has_container(await lookup.find_pod(namespace, pod), container):
+        if find_container(await lookup.find_pod(namespace, pod), container) is None:
             raise LookupFailure(404, f"container {container} does not exist")
         if not _SECONDS.fullmatch(timeout):
             raise LookupFailure(404, "cannot parse value of timeout parameter")

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from argosy.node_agent.pod_spec.containers import find_container
 from argosy.node_agent.runtime.interface import (
     NOT_FOUND,
     Container,
@@ -70,13 +71,6 @@ class ContainerRef:
     running: bool
 
 
-def has_container(pod: JsonObject, name: str) -> bool:
-    """Return whether the pod's spec has a regular, init or ephemeral container with this name."""
-    spec = pod.get("spec") or {}
-    kinds = ("containers", "initContainers", "ephemeralContainers")
-    return any(item["name"] == name for kind in kinds for item in spec.get(kind) or ())
-
-
 class ContainerLookup:
     """Finds pods and containers. Methods raise LookupFailure, or RuntimeFailure if the runtime is unavailable."""
 
@@ -128,7 +122,7 @@ class ContainerLookup:
     async def find_log_source(self, namespace: str, name: str, container: str, *, previous: bool) -> ContainerRef:
         """Return the container whose log is requested: the latest that ran, or the one before if `previous`."""
         pod = await self.find_pod(namespace, name)
-        if not has_container(pod, container):
+        if find_container(pod, container) is None:
             raise LookupFailure(404, f'container "{container}" not found in pod "{name}"')
         found = await self._attempts(pod, container)
         ran = [
