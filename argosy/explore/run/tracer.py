@@ -98,12 +98,15 @@ class Tracer:
         code = 500
         message = ""
         applied: PipelineResult | None = None
+        is_after_crash = False
         self.in_flight[request.verb] += 1
         try:
             applied = result = await self._handle(request)
             code = 200
         except ConnectionDropped as dropped:
             applied = dropped.result
+            # A crashed operator is cut off until it is killed. What it sends meanwhile depends only on timing.
+            is_after_crash = applied is None
             raise
         except ApiError as error:
             code = error.code
@@ -120,7 +123,7 @@ class Tracer:
             self.changes.update(ref for ref, _ in changed)
             self.writes += request.verb not in READS
             self.awaits_retry = code in (409, 429) or code >= 500
-            if len(self._trace.calls) < MAX_CALLS:
+            if len(self._trace.calls) < MAX_CALLS and not is_after_crash:
                 call = _describe_call(request, step, at_s, code, [obj for _, obj in changed])
                 self._trace.calls.append(structs.replace(call, message=message))
         if isinstance(result, WatchResult):

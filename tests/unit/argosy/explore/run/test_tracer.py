@@ -3,6 +3,9 @@
 import asyncio
 from unittest import mock
 
+import pytest
+
+from argosy.control_plane.apiserver.pipeline.faults.hooks import ConnectionDropped
 from argosy.control_plane.apiserver.state.request import ObjectResult
 from argosy.explore.core.trace import Trace
 from argosy.explore.run.tracer import Tracer
@@ -27,3 +30,17 @@ def test_a_long_lock_is_not_among_the_leases_that_a_crash_deletes() -> None:
         pipeline.handle.return_value = mock.Mock(ObjectResult, obj=lease)
         asyncio.run(tracer.handle_operator(mock.Mock(user_agent="", namespace="a", verb="update", resource=leases)))
     assert tracer.leases == {("a", "leader")}
+
+
+@pytest.mark.parametrize(("result", "codes"), [(None, []), (mock.Mock(), [500])], ids=["crashed", "lost response"])
+def test_a_request_between_a_crash_and_the_kill_is_not_traced(result, codes: list[int]) -> None:
+    trace = Trace()
+    pipeline = mock.AsyncMock()
+    pipeline.handle.side_effect = ConnectionDropped("fault", result)
+    tracer = Tracer(pipeline, trace, mock.Mock())
+    secrets = mock.Mock(plural="secrets", group="")
+    request = mock.Mock(user_agent="", verb="create", resource=secrets, content_type="", body=b"{}")
+    with pytest.raises(ConnectionDropped):
+        asyncio.run(tracer.handle_operator(request))
+    assert [call.code for call in trace.calls] == codes
+    assert tracer.in_flight.total() == 0
