@@ -97,7 +97,7 @@ def _infer_process(project: Project, repository: Repository) -> None:
     if config.operator.startswith(("python", "kopf")):
         # An image has the project's package installed.
         roots = [settings.directory, f"{settings.directory}/src", os.environ.get("PYTHONPATH", "")]
-        packages = [root for root in roots if root and not os.path.exists(f"{root}/operator.py")]
+        packages = [root for root in roots if root and not _hides_standard_module(Path(root))]
         settings.environment.setdefault("PYTHONPATH", os.pathsep.join(packages))
     if project.list_installed(*installation.PEERINGS):
         # With a new identity after each crash, kopf would pause for a minute in favor of its dead peer.
@@ -207,3 +207,10 @@ def _order_setup(settings: Settings) -> None:
     bare = [scenario.build_namespace(name) for name in namespaces]
     for action in settings.setup[1:]:
         action.objects = [each for each in action.objects if each[1] not in bare]
+
+
+def _hides_standard_module(directory: Path) -> bool:
+    """Return whether a directory on PYTHONPATH would break Python, which searches it before the standard library."""
+    modules = {path.stem for path in directory.glob("*.py")}
+    packages = {path.parent.name for path in directory.glob("*/__init__.py")}
+    return not sys.stdlib_module_names.isdisjoint(modules | packages)

@@ -168,3 +168,12 @@ def test_a_go_manager_is_found_under_any_name(tmp_path: Path, monkeypatch: pytes
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     assert find_command(Repository(tmp_path), [], "").build == "go build -o argosy-results/bin/operator ./cmd/ship"
+
+
+@pytest.mark.parametrize("name", ["operator.py", "secrets.py", "queue/__init__.py", "secrets/login.txt"])
+def test_a_project_does_not_hide_a_standard_module(root: Path, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONPATH", "/own")
+    (root / name).parent.mkdir(exist_ok=True)
+    (root / name).touch()
+    found = inference.infer(root, Configuration()).settings.environment["PYTHONPATH"].split(":")
+    assert found == ([] if name.endswith(".py") else [str(root)]) + [f"{root}/src", "/own"]
