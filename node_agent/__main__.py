@@ -119,6 +119,7 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
         local_path_dir=config.local_path_dir,
         pod_cgroup_dirs=cgroups.pod_cgroup_dirs,
         lacks_cgroups=not cgroups.is_mounted,
+        can_limit_swap=cgroups.can_limit_swap(),
         plugins=plugins,
         image_pull_store=FileCheckpointStore(os.path.join(config.root_dir, "image_manager")),
         keyrings=[DockerConfigKeyring(os.path.join(config.root_dir, "config.json"))],

@@ -227,6 +227,7 @@ class NodeAgent:
             cluster_dns=config.cluster_dns,
             cluster_domain=config.cluster_domain,
             memory_bytes=config.node_memory_bytes or machine.facts.capacity().memory_bytes,
+            swap_bytes=self._swap_bytes(),
             allocatable=self.registration.allocatable,
             allowed_sysctls=build_allowlist(config.allowed_unsafe_sysctls),
             masked_paths=machine.facts.masked_paths(),
@@ -271,6 +272,15 @@ class NodeAgent:
             metrics=machine.metrics,
             faults=FaultGate(self._faults, self._service_informer.get),
         )
+
+    def _swap_bytes(self) -> int | None:
+        """Return the swap that containers share, or None unless `LimitedSwap` is in effect."""
+        if self.config.swap_behavior != "LimitedSwap":
+            return None
+        if not self.machine.can_limit_swap:
+            log.warning("LimitedSwap has no effect, because it needs cgroup v2 with swap accounting")
+            return None
+        return self.machine.facts.system_info().swap_bytes
 
     def _keyrings(self) -> Sequence[Keyring]:
         """Return the node's credential sources. Raises ValueError or OSError if the provider config is unusable."""

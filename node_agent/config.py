@@ -84,6 +84,11 @@ class Config:
     system_reserved: tuple[str, ...] = option((), "resources reserved for the system, in addition to --kube-reserved")
     reserved_cpus: str = option("", "specific CPUs to reserve, such as 0-1; overrides the reserved CPU amounts")
     reserved_memory: str = option("", "reserved memory per NUMA node: NUMA_NODE:memory=AMOUNT;…")
+    swap_behavior: str = option(
+        "NoSwap",
+        "NoSwap, or LimitedSwap to let Burstable pods swap on cgroup v2",
+        read=choice_parser("NoSwap", "LimitedSwap"),
+    )
     cpu_manager_policy: str = option(
         "none", "none, or static to give eligible pods exclusive CPUs", read=choice_parser("none", "static")
     )

@@ -71,6 +71,7 @@ FLAG_BY_FIELD: Final = {
     "topologyManagerScope": "topology-manager-scope",
     "topologyManagerPolicyOptions": "topology-manager-policy-options",
     "enableSystemLogQuery": "enable-system-log-query",
+    "memorySwap": "swap-behavior",
     "featureGates": "feature-gates",
 }
 """The supported fields and their flags, which have the same names upstream and in Argosy."""
@@ -105,7 +106,11 @@ FLAGS_WITHOUT_FIELD: Final = ("image-credential-provider-config", "image-credent
 _RESERVED_MEMORY: Final = ListType(
     RecordType((Field("numaNode", NumberType(0, 1023), ""), Field("limits", MapType(AnyType()), "", required=True)))
 )
-_ONLY_SUBFIELD: Final = {"userNamespaces": "idsPerPod", "crashLoopBackOff": "maxContainerRestartPeriod"}
+_ONLY_SUBFIELD: Final = {
+    "userNamespaces": "idsPerPod",
+    "crashLoopBackOff": "maxContainerRestartPeriod",
+    "memorySwap": "swapBehavior",
+}
 _PRIORITY_PERIODS: Final = ListType(
     RecordType(
         (
@@ -178,9 +183,6 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
         elif key in _OWN_VALUES:
             if value is not None and value != _OWN_VALUES[key]:
                 report.add_unsupported(here, f"Argosy supports only the value {format_scalar(_OWN_VALUES[key])}")
-        elif key == "memorySwap":
-            if value not in (None, {}, {"swapBehavior": ""}, {"swapBehavior": "NoSwap"}):
-                report.add_unsupported(here, "Argosy supports only swapBehavior: NoSwap")
         elif key in _DURATION_FLAGS:
             apply_flag(report, here, _DURATION_FLAGS[key], format_scalar(value or "0s"), node)
         elif key == "containerLogMaxSize":
@@ -191,7 +193,7 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
                 here, f"Argosy has no such setting{shown}{suggest_name(str(key), list(FLAG_BY_FIELD))}"
             )
         elif key in _ONLY_SUBFIELD and isinstance(value, dict) and set(value) <= {_ONLY_SUBFIELD[key]}:
-            for inner in value.values():
+            if (inner := value.get(_ONLY_SUBFIELD[key])) not in (None, ""):
                 apply_flag(report, here, FLAG_BY_FIELD[key], format_scalar(inner), node)
         elif key == "staticPodURLHeader" and isinstance(value, dict):
             for name, texts in value.items():

@@ -77,7 +77,7 @@ def node_hierarchies(found: list[Hierarchy]) -> list[Hierarchy]:
     return [item for item in found if item.version == 1]
 
 
-def create_cgroup(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
+def create_cgroup(group: str, *, cpus: float, memory_bytes: int, may_swap: bool = False) -> list[str]:
     """Create a cgroup with its limits in every usable hierarchy, and return its directories. Raises OSError.
 
     A value of 0 means no limit. So does `cpus` at or above the host's count, because under a limit cgroup v1 would
@@ -97,7 +97,7 @@ def create_cgroup(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
             if item.version == 1 and "cpuset" in item.options.split(","):
                 _copy_cpuset(parent, directory)
         directories.append(directory)
-        _apply_limits(item, directory, cpus, memory_bytes)
+        _apply_limits(item, directory, cpus, memory_bytes, may_swap=may_swap)
     _update_cpu_weights(group)
     return directories
 
@@ -264,15 +264,15 @@ def _copy_cpuset(parent: str, directory: str) -> None:
             target.write(source.read())
 
 
-def _apply_limits(item: Hierarchy, directory: str, cpus: float, memory_bytes: int) -> None:
+def _apply_limits(item: Hierarchy, directory: str, cpus: float, memory_bytes: int, *, may_swap: bool) -> None:
     whole = os.cpu_count() or 1
     limits: dict[str, str] = {}
     quota = int(cpus * CPU_PERIOD_US) if 0 < cpus < whole else 0
     if item.version == 2:
         limits["cpu.max"] = f"{quota} {CPU_PERIOD_US}" if quota else "max"
         limits["memory.max"] = str(memory_bytes) if memory_bytes else "max"
-        # Kubernetes nodes have no swap. With it, exceeding a limit would slow the host instead of killing.
-        limits["memory.swap.max"] = "0"
+        # Nodes have no swap by default. With it, exceeding a limit would slow the host instead of killing.
+        limits["memory.swap.max"] = "max" if may_swap else "0"
     else:
         controllers = item.options.split(",")
         if "cpu" in controllers:

@@ -11,6 +11,7 @@ import contextlib
 import importlib.util
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Callable
@@ -176,6 +177,12 @@ def _kubelet_flags(
         *(("--tunnel-expected",) if config.cni == "vxlan" or config.segments > 1 else ()),
         *node.flags,
     ]
+
+
+def _may_swap(config: ClusterConfig, node: NodeConfig) -> bool:
+    """Return whether the kubelet's last `--swap-behavior` flag lets containers swap."""
+    flags = " ".join((*node.flags, *config.flags.get("agent", ())))
+    return re.findall(r"--swap-behavior[ =](\w+)", flags)[-1:] == ["LimitedSwap"]
 
 
 def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bin: str) -> dict[str, Any]:
@@ -351,7 +358,9 @@ def start_node(
             fault_controls.ensure_controls_file(layout.fault_controls_file(f"{node.name}/{service}"))
         cgroups.kill_and_remove(group)
         loop_devices.detach_loop_devices(disks.node_data_dir(layout, node.name))
-        folders = cgroups.create_cgroup(group, cpus=node.cpus, memory_bytes=node.memory_bytes)
+        folders = cgroups.create_cgroup(
+            group, cpus=node.cpus, memory_bytes=node.memory_bytes, may_swap=_may_swap(config, node)
+        )
         if not config.has_builtin_cni and config.is_on_lan:
             folders += cgroups.create_bpf_cgroup(group)
     except (OSError, netns.CommandError) as error:

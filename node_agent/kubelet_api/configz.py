@@ -52,6 +52,7 @@ def build_configz(config: Config) -> JsonObject:
             "podPidsLimit": config.pod_max_pids,
             "maxPods": config.max_pods,
             **_managers(config),
+            "memorySwap": {"swapBehavior": config.swap_behavior},
             "cgroupDriver": "cgroupfs",
             "cgroupRoot": config.cgroup_root,
             "containerRuntimeEndpoint": config.runtime_endpoint,

@@ -113,6 +113,8 @@ def _group(usage: CgroupUsage, time: str, nano_cores: int | None) -> JsonObject:
     usage_stats: JsonObject = {"cpu": cpu, "memory": memory}
     if usage.swap_bytes is not None:
         usage_stats["swap"] = {"time": time, "swapUsageBytes": usage.swap_bytes}
+        if usage.swap_limit_bytes is not None:
+            usage_stats["swap"]["swapAvailableBytes"] = max(0, usage.swap_limit_bytes - usage.swap_bytes)
     for resource, stalls in usage.limits.pressure.items() if usage.limits is not None else ():
         usage_stats.setdefault(resource, {"time": time})["psi"] = {
             extent: {"total": stall.total_us, "avg10": stall.avg10, "avg60": stall.avg60, "avg300": stall.avg300}
@@ -194,6 +196,10 @@ def resource_metrics(usage_stats: UsageSnapshot, node: NodeUsage) -> Iterator[Me
         name = f"{scope}_swap_usage_bytes"
         swap = [f"{name}{labels} {used} {at}" for labels, used in swapped if used is not None]
         yield [*header_lines(name, "gauge", f"Current swap usage of the {scope} in bytes"), *swap]
+    name = "container_swap_limit_bytes"
+    limits = [(labels, item.usage.swap_limit_bytes) for labels, item in items]
+    swap = [f"{name}{labels} {limit} {at}" for labels, limit in limits if limit is not None]
+    yield [*header_lines(name, "gauge", "Swap limit of the container in bytes"), *swap]
     name = "container_start_time_seconds"
     starts = [f"{name}{labels} {item.started_at} {at}" for labels, item in items]
     yield [*header_lines(name, "gauge", "Start time of the container since unix epoch in seconds"), *starts]

@@ -80,6 +80,8 @@ class CgroupUsage:
     major_page_faults: int
     limits: CgroupDetails | None = None
     """The cgroup's limits and throttling counters, or None if the caller did not request them."""
+    swap_limit_bytes: int | None = None
+    """The swap limit on cgroup v2, or None if there is none."""
 
 
 class CgroupReader:
@@ -147,6 +149,7 @@ class CgroupReader:
             page_faults=stat.get("pgfault", 0),
             major_page_faults=stat.get("pgmajfault", 0),
             limits=_limits_v2(directory, cpu) if limits else None,
+            swap_limit_bytes=_optional(f"{directory}/memory.swap.max"),
         )
 
     def _disks_v1(self, group: str) -> dict[str, DiskIoStats]:

@@ -110,6 +110,10 @@ class NodeCgroups:
         """Whether the node has cgroups. Without them, limits are not enforced and usage cannot be measured."""
         return bool(self._mounts)
 
+    def can_limit_swap(self) -> bool:
+        """Return whether the node has cgroup v2 with swap accounting."""
+        return self.is_v2 and os.path.exists(f"{self._mounts['unified']}{self._root}/memory.swap.max")
+
     def _check_mounted(self) -> None:
         if not self.is_mounted:
             raise OSError(errno.ENOTSUP, f"measuring usage {NEEDS_CGROUPS}")

@@ -99,6 +99,7 @@ class Machine:
     """Returns a pod's cgroup directories in every hierarchy."""
     lacks_cgroups: bool = False
     """Whether real containers run without cgroups, as in a rootless cluster to which none are delegated."""
+    can_limit_swap: bool = False
     plugins: PluginRegistry | None = None
     """The registry for volume and device plugins; None disables them."""
 

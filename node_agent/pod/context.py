@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from argosy.client import Resource
 from argosy.events import EventRecorder
@@ -19,11 +19,12 @@ from argosy.node_agent.pod.fault_hooks import FaultHooks
 from argosy.node_agent.pod.images.image_manager import ImageManager
 from argosy.node_agent.pod.machine_interfaces import PodCgroups, PodFiles, PodVolumeManager
 from argosy.node_agent.pod.probes.probe_manager import ProbeManager
+from argosy.node_agent.pod_spec import swap
 from argosy.node_agent.pod_spec.environment import ObjectGetter
-from argosy.node_agent.pod_spec.resources import CFS_PERIOD_US
+from argosy.node_agent.pod_spec.resources import CFS_PERIOD_US, container_resources
 from argosy.node_agent.pod_spec.sysctls import SAFE_SYSCTLS
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
-from argosy.node_agent.runtime.interface import Runtime
+from argosy.node_agent.runtime.interface import Resources, Runtime
 from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
@@ -41,6 +42,8 @@ class PodSettings:
     cluster_domain: str = "cluster.local"
     memory_bytes: int = 0
     """The node's memory, used to compute OOM scores."""
+    swap_bytes: int | None = None
+    """The swap that containers share, or None unless `LimitedSwap` is in effect."""
     allocatable: Mapping[str, str] = field(default_factory=dict)
     allowed_sysctls: Mapping[str, str] = field(default_factory=lambda: SAFE_SYSCTLS)
     masked_paths: Sequence[str] = ()
@@ -53,6 +56,14 @@ class PodSettings:
     runtime_name: str = "containerd"
     max_dead_containers: int = 1
     """How many dead instances to keep per container name, for `logs --previous` and lastState."""
+
+    def container_resources(self, pod: JsonObject, container: JsonObject) -> Resources:
+        """Return the CPU, memory and swap settings that a container gets on this node."""
+        resources = container_resources(pod, container, self.memory_bytes, self.cpu_period_us)
+        if self.swap_bytes is None:
+            return resources
+        limit_bytes = swap.limit_bytes(pod, container, self.memory_bytes, self.swap_bytes)
+        return replace(resources, swap_limit_bytes=limit_bytes)
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,7 @@ from argosy.node_agent.pod.resize import allocation
 from argosy.node_agent.pod.status.pod_status import PodFailure
 from argosy.node_agent.pod.status.status_patch import is_own_status_update
 from argosy.node_agent.pod.worker import PodWorker
-from argosy.node_agent.pod_spec import security
+from argosy.node_agent.pod_spec import security, swap
 from argosy.node_agent.pod_spec.resources import find_insufficient_resource
 from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
 from argosy.node_agent.runtime.relister import Relister
@@ -175,6 +175,8 @@ class PodManager:
 
         `granted` is the same pod with the resources that are currently allocated to it.
         """
+        if self._context.settings.swap_bytes is not None and swap.is_changed_in_place(pod, granted):
+            return RESIZE_INFEASIBLE, swap.RESIZE_UNSUPPORTED
         assignments = self._context.assignments
         if never := assignments.infeasible_resize_reason(pod, granted):
             return RESIZE_INFEASIBLE, never

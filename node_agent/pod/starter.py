@@ -34,7 +34,6 @@ from argosy.node_agent.pod_spec.environment import (
     build_environment,
     expand_variables,
 )
-from argosy.node_agent.pod_spec.resources import container_resources
 from argosy.node_agent.pod_spec.security import container_security, join_target_pid_namespace, sandbox_security
 from argosy.node_agent.pod_spec.sysctls import normalize_name
 from argosy.node_agent.runtime import interface as rt
@@ -296,9 +295,7 @@ class ContainerStarter:
     def _resources(self, pod: JsonObject, container: JsonObject) -> rt.Resources:
         settings = self._context.settings
         pages = huge_pages.container_limits(pod, container, settings.allocatable)
-        return replace(
-            container_resources(pod, container, settings.memory_bytes, settings.cpu_period_us), huge_pages=pages
-        )
+        return replace(settings.container_resources(pod, container), huge_pages=pages)
 
     async def _post_start(
         self, pod: JsonObject, container: JsonObject, container_id: str, pod_ips: Sequence[str], path: str

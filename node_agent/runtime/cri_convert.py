@@ -140,6 +140,7 @@ def resources_to_proto(resources: rt.Resources) -> pb.LinuxContainerResources:
         cpuset_cpus=resources.cpuset_cpus,
         cpuset_mems=resources.cpuset_mems,
         hugepage_limits=[pb.HugepageLimit(page_size=size, limit=limit) for size, limit in resources.huge_pages],
+        unified={} if resources.swap_limit_bytes is None else {"memory.swap.max": str(resources.swap_limit_bytes)},
     )
 
 

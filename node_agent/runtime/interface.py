@@ -146,6 +146,8 @@ class Resources:
     """The allowed NUMA nodes."""
     huge_pages: tuple[tuple[str, int], ...] = ()
     """The limits in bytes by page size, such as `2MB`. Here 0 means that none are allowed."""
+    swap_limit_bytes: int | None = None
+    """The swap limit on cgroup v2. Here 0 means no swap, and None leaves it to the runtime."""
 
 
 @dataclass(frozen=True)

@@ -21,7 +21,10 @@ CLONE_FS = 0x200
 def mount_tmpfs(path: str, *, size_bytes: int = 0, mode: int = 0o777) -> None:
     """Mount an empty tmpfs on a directory. Raises OSError on failure."""
     options = f"mode={mode:o}" + (f",size={size_bytes}" if size_bytes else "")
-    check_libc_result(libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()), path)
+    arguments = (b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV)
+    # Secrets must not reach the disk. The option needs Linux 6.4, and is not allowed in a user namespace.
+    if libc.mount(*arguments, f"{options},noswap".encode()) != 0:
+        check_libc_result(libc.mount(*arguments, options.encode()), path)
 
 
 def mount_hugetlbfs(path: str, page_bytes: int, size_bytes: int = 0) -> None:

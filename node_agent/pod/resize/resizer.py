@@ -14,7 +14,7 @@ from argosy import logs, versions
 from argosy.base.errors import describe_error
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
-from argosy.node_agent.pod_spec.resources import PodCgroupLimits, container_resources, pod_limits
+from argosy.node_agent.pod_spec.resources import PodCgroupLimits, pod_limits
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import conditions, meta
@@ -271,8 +271,7 @@ class PodResizer:
 
     async def _update(self, granted: JsonObject, container: JsonObject, status: ContainerStatus) -> None:
         """Update a container's resources and checkpoint them. Raises RuntimeFailure or OSError on failure."""
-        settings = self._context.settings
-        resources = container_resources(granted, container, settings.memory_bytes, settings.cpu_period_us)
+        resources = self._context.settings.container_resources(granted, container)
         resources = self._context.assignments.adjust_resources(self._uid, container["name"], resources)
         await self._context.runtime.update_container(status.id, resources)
         self._actual[status.id] = container.get("resources") or {}

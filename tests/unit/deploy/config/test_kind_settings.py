@@ -96,6 +96,7 @@ def test_kubelet_settings_are_reported_as_they_were_configured() -> None:
         "crashLoopBackOff": {"maxContainerRestartPeriod": "2s"},
         "cpuCFSQuotaPeriod": "20ms",
         "enableSystemLogQuery": True,
+        "memorySwap": {"swapBehavior": "LimitedSwap"},
         "imageMinimumGCAge": "10s",
         "imageMaximumGCAge": "1h0m0s",
         "shutdownGracePeriodByPodPriority": [{"priority": -1, "shutdownGracePeriodSeconds": 5}],
@@ -107,7 +108,6 @@ def test_kubelet_settings_are_reported_as_they_were_configured() -> None:
         read_patch("KubeletConfiguration", **fields, shutdownGracePeriod="5s")
 
 
-def test_only_no_swap_is_accepted() -> None:
-    read_patch("KubeletConfiguration", memorySwap={"swapBehavior": "NoSwap"})
-    with pytest.raises(ConfigFileError, match="only swapBehavior: NoSwap"):
-        read_patch("KubeletConfiguration", memorySwap={"swapBehavior": "LimitedSwap"})
+def test_an_empty_swap_behavior_is_the_default() -> None:
+    nodes = read_patch("KubeletConfiguration", memorySwap={"swapBehavior": ""}, maxPods=9).nodes
+    assert [list(node.kubelet_flags) for node in nodes] == [["--max-pods=9"]]

@@ -66,6 +66,8 @@ def test_a_node_gets_its_limits_and_no_swap(root: Path, monkeypatch: pytest.Monk
         (root / "node-1" / name).touch()
     assert cgroups.create_cgroup("node-1", cpus=1.5, memory_bytes=1 << 30) == [f"{root}/node-1"]
     assert [(root / "node-1" / name).read_text() for name in files] == ["150000 100000", str(1 << 30), "0"]
+    cgroups.create_cgroup("node-1", cpus=1.5, memory_bytes=1 << 30, may_swap=True)
+    assert (root / "node-1" / "memory.swap.max").read_text() == "max"
 
 
 def controllers_of_a_container(root: Path) -> None:

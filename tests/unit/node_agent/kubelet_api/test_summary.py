@@ -51,11 +51,12 @@ def test_the_summary_has_node_pods_and_containers():
 
 def test_swap_is_reported_only_when_measured():
     (pod,) = NODE_USAGE.pods
-    main = replace(MAIN, usage=replace(MAIN.usage, swap_bytes=5))
+    main = replace(MAIN, usage=replace(MAIN.usage, swap_bytes=5, swap_limit_bytes=8))
     swapping = replace(pod, usage=replace(pod.usage, swap_bytes=7), containers=(main,))
     found = replace(NODE_USAGE, node=replace(NODE_USAGE.node, swap_bytes=9), pods=(swapping,))
     lines = render_body(resource_metrics(found, NodeUsage(1, 1))).decode().splitlines()
     assert 'container_swap_usage_bytes{container="main",namespace="default",pod="web"} 5 1700000000500' in lines
+    assert 'container_swap_limit_bytes{container="main",namespace="default",pod="web"} 8 1700000000500' in lines
     assert 'pod_swap_usage_bytes{namespace="default",pod="web"} 7 1700000000500' in lines
     assert "node_swap_usage_bytes 9 1700000000500" in lines
     uncounted = render_body(resource_metrics(NODE_USAGE, NodeUsage(1, 1))).decode().splitlines()
