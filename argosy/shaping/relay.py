@@ -78,7 +78,7 @@ class RelayFiles:
             if not find_pid():
                 raise OSError("the packet relay exited")
             threading.Event().wait(POLL_S)
-        raise OSError(f"the packet relay did not respond within {PLAN_TIMEOUT_S:g} s")
+        raise TimeoutError(f"the packet relay did not respond within {PLAN_TIMEOUT_S:g} s")
 
     def read_warnings(self) -> dict[str, str]:
         """Return a warning for each fault during which the relay reached its ceiling, by ID."""

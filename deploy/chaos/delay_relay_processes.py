@@ -91,6 +91,18 @@ def stop_relay(layout: Layout, member: str) -> None:
     _end_process(layout, member)
 
 
+def kill_if_hung(layout: Layout, member: str) -> bool:
+    """Send a relay its plan again, and kill it if it does not respond. Return whether it was killed."""
+    files = relay_files(layout, member)
+    with contextlib.suppress(OSError):  # It has exited, or is from Argosy 0.4 and has no plan.
+        try:
+            files.send_plan(files.plan.read_bytes(), lambda: relay_pid(layout, member))
+        except TimeoutError:
+            _end_process(layout, member)
+            return True
+    return False
+
+
 def _update_relay(layout: Layout, member: str, shaping: LinkShaping) -> bool:
     """Send a plan to a running relay, and return whether it applies it. One from Argosy 0.4 takes no plans."""
     files = relay_files(layout, member)

@@ -143,7 +143,10 @@ def apply_link_faults(cluster: LocalCluster, changed: Iterable[str]) -> None:
 
 
 def inspect_link_faults(cluster: LocalCluster) -> tuple[dict[str, str], dict[str, str]]:
-    """Return why network faults have lapsed, and the warnings about them, each by ID. Raises UserError."""
+    """Return why network faults have lapsed, and the warnings about them, each by ID.
+
+    This kills a relay that hangs. Raises UserError.
+    """
     layout = cluster.layout
     faults = _list_faults(layout)
     shapes = compute_link_shaping(faults)
@@ -163,7 +166,9 @@ def inspect_link_faults(cluster: LocalCluster) -> tuple[dict[str, str], dict[str
             lapsed |= dict.fromkeys(ids, f"another program changed the qdiscs of {member}")
         if shaping.needs_relay():
             warnings |= delay_relay_processes.relay_files(layout, member).read_warnings()
-            if not delay_relay_processes.relay_pid(layout, member):
+            if delay_relay_processes.kill_if_hung(layout, member):
+                lapsed |= dict.fromkeys(shaping.delay_faults, f"the relay of {member} hung, which cut its link")
+            elif not delay_relay_processes.relay_pid(layout, member):
                 lapsed |= dict.fromkeys(shaping.delay_faults, f"the relay of {member} died, which cut its link")
         elif link_shaping.has_netem_overflowed(layout, member, shaping):
             warnings |= dict.fromkeys(shaping.delay_faults, OVERFLOWED)

@@ -238,6 +238,19 @@ def test_lapses_are_repaired_and_reported(layout: Layout, chaos: Chaos) -> None:
     assert len(lapses.read_notices(layout)) == 2
 
 
+def test_a_hung_relay_is_replaced_and_reported(layout: Layout, chaos: Chaos) -> None:
+    if netem.is_available():
+        pytest.skip("this kernel needs no relay")
+    slow = chaos.delay("etcd-1", delay_ms=60)
+    pid = delay_relay_processes.relay_pid(layout, "etcd-1")
+    assert pid
+    os.kill(pid, signal.SIGSTOP)
+    assert wait_until(lambda: bool(lapses.read_notices(layout)), 2 * CONNECT_TIMEOUT_S)
+    assert can_connect(layout, "etcd-2", "etcd-1", least_s=0.12)
+    with pytest.warns(match="the relay of etcd-1 hung"):
+        slow.heal()
+
+
 def test_traffic_beyond_the_ceiling_causes_a_warning(layout: Layout, chaos: Chaos) -> None:
     assert can_connect(layout, "etcd-1", "etcd-2")
     slow = chaos.delay("etcd-1", delay_ms=60_000)
