@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -25,6 +26,8 @@ from argosy.pb import csi_pb2 as pb
 VOLUME_CONTEXT_PREFIX: Final = "csi.storage.k8s.io/"
 DEFAULT_TOKEN_EXPIRATION_S: Final = 3600
 READ_WRITE_ONCE_POD: Final = "ReadWriteOncePod"
+SELINUX_FILE: Final = "/sys/fs/selinux/enforce"
+"""Exists only if SELinux is enabled on the node."""
 
 _Mode = pb.VolumeCapability.AccessMode
 _MODES: Final = {
@@ -102,7 +105,7 @@ class MountSpec:
         if mode not in modes:
             why = f"only supports {json.dumps(modes)}" if csi_driver else "no CSIDriver object"
             raise CsiError(f'volume mode "{mode}" not supported by driver {driver} ({why})')
-        if spec.get("seLinuxMount") and self._asks_for_selinux_mount():
+        if spec.get("seLinuxMount") and self._asks_for_selinux_mount() and os.path.exists(SELINUX_FILE):
             raise CsiError(
                 "mounting with an SELinux context is not supported on this node; "
                 "set securityContext.seLinuxChangePolicy of the pod to Recursive"

@@ -4,9 +4,11 @@ import asyncio
 import base64
 import json
 import os
+from unittest import mock
 
 import pytest
 
+from argosy.node_agent.volumes.csi import mount_spec
 from argosy.pb import csi_pb2 as pb
 from tests.csi_driver import NAME
 from tests.scene import scene
@@ -147,6 +149,16 @@ async def test_the_agents_restart_leaves_the_modes_that_a_running_pod_has_chosen
 async def test_an_selinux_mount_is_refused_by_name(world):
     world.describe(seLinuxMount=True)
     world.claim(accessModes=["ReadWriteOncePod"])
-    world.add_pod(securityContext=LEVEL)
-    await world.told("FailedMount", "mounting with an SELinux context is not supported on this node")
-    await world.run_pod("other", securityContext={**LEVEL, "seLinuxChangePolicy": "Recursive"})
+    with mock.patch.object(mount_spec, "SELINUX_FILE", os.devnull):
+        world.add_pod(securityContext=LEVEL)
+        await world.told("FailedMount", "mounting with an SELinux context is not supported on this node")
+        await world.run_pod("other", securityContext={**LEVEL, "seLinuxChangePolicy": "Recursive"})
+
+
+@scene(run_with_driver)
+async def test_a_node_without_selinux_ignores_the_pods_label(world):
+    world.describe(seLinuxMount=True)
+    world.claim(accessModes=["ReadWriteOncePod"])
+    with mock.patch.object(mount_spec, "SELINUX_FILE", "/missing"):
+        await world.run_pod(securityContext=LEVEL)
+    assert not world.driver.asked("PublishVolume")[0].volume_capability.mount.mount_flags
