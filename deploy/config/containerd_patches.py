@@ -50,6 +50,12 @@ def _read(found: ValidationReport, path: FieldPath, text: str, registries: dict[
             auth = _table(configs, host, "auth")
             if "identitytoken" in auth:
                 auth["identity_token"] = auth.pop("identitytoken")
+        runtimes = _table(cri, "containerd", "runtimes")
+        for name in runtimes:
+            if (options := _table(runtimes, name, "options")).get("SystemdCgroup"):
+                # kind's nodes need it. Here the runtime would reject every pod's cgroup path.
+                options["SystemdCgroup"] = False
+                found.add_note(path, f"SystemdCgroup of the runtime {name} has no effect, because nodes use cgroupfs")
     except ValueError as error:
         found.add_error(path, str(error))
         return ""

@@ -153,6 +153,19 @@ def test_kubeadm_config_patches_are_translated() -> None:
     assert wanted.cluster_fields["api_names"] == ("ci.example",)
 
 
+def test_a_runtime_keeps_the_kubelets_cgroup_driver() -> None:
+    wanted = read(
+        """
+        containerdConfigPatches:
+        - |-
+          [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.mine.options]
+            SystemdCgroup = true
+        """
+    )
+    assert "= false" in wanted.cluster_fields["containerd"][0]
+    assert "SystemdCgroup of the runtime mine has no effect" in wanted.notes[0]
+
+
 def test_registries_of_containerd() -> None:
     wanted = read(
         """
