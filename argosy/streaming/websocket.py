@@ -20,6 +20,13 @@ from argosy.tasks import background
 MAX_MESSAGE_BYTES: Final = 32 << 20
 
 
+def requested_upgrade(request: web.BaseRequest) -> str:
+    """Return the lower-cased protocol that the client wants to upgrade to, or an empty string if there is none."""
+    if "upgrade" not in request.headers.get("Connection", "").lower():
+        return ""
+    return request.headers.get("Upgrade", "").lower()
+
+
 async def accept(request: web.BaseRequest, protocol: str) -> web.WebSocketResponse:
     """Complete the WebSocket handshake with this subprotocol, or with none if it is empty."""
     socket = web.WebSocketResponse(

@@ -21,9 +21,7 @@ def needs_translation(request: web.BaseRequest, options: ExecOptions | None) -> 
     """Return whether the client offers a protocol that the kubelet translates."""
     offered = remotecommand.split_protocols(request.headers.getall("Sec-WebSocket-Protocol", []))
     is_offered = (PROTOCOL_V5 if options else PORT_FORWARD_TUNNEL_PROTOCOL) in offered
-    return (
-        is_offered and request.headers.get("Upgrade", "").lower() == "websocket" and versions.is_enabled(WEBSOCKETS)
-    )
+    return is_offered and websocket.requested_upgrade(request) == "websocket" and versions.is_enabled(WEBSOCKETS)
 
 
 def build_spdy_headers(options: ExecOptions | None) -> http1.HeaderList:

@@ -358,6 +358,7 @@ async def _within(folder: Path, test: Callable[[StreamPath], Awaitable[None]]) -
         "status": {
             "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
             "daemonEndpoints": {"kubeletEndpoint": {"Port": kubelet.address[1]}},
+            "declaredFeatures": ["ExtendWebSocketsToKubelet"],
         },
     }
     try:

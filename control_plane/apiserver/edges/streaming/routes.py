@@ -8,6 +8,8 @@ decides what happens next:
   only SPDY lets stdin close before the command ends.
 - Port-forward in a WebSocket tunnel (kubectl since 1.31) carries SPDY bytes, which are unwrapped and relayed.
 - Port-forward with WebSocket channels (client libraries) is relayed unchanged.
+
+WebSocket v5 and the tunnel are also relayed unchanged if the kubelet declares that it translates them.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ from typing import Final
 
 from aiohttp import web
 
+from argosy import versions
 from argosy.base import component_pods
 from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_proxyable
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
@@ -34,6 +37,7 @@ from argosy.control_plane.apiserver.edges.streaming.request_state import (
 )
 from argosy.objects import errors as status
 from argosy.objects.types import JsonObject
+from argosy.scheduling.declared_features import WEBSOCKETS, declared_by
 from argosy.streaming import http1, remotecommand, websocket
 from argosy.streaming.exec_session import spdy_headers
 from argosy.streaming.pipe import hijack_connection, relay, relay_session
@@ -41,6 +45,7 @@ from argosy.streaming.remotecommand import (
     PORT_FORWARD_PROTOCOL,
     PORT_FORWARD_TUNNEL_PROTOCOL,
 )
+from argosy.streaming.websocket import requested_upgrade
 from argosy.tasks import background
 
 FORWARDED_UPGRADE_HEADERS: Final = (
@@ -197,6 +202,8 @@ async def _command(
     if wire != "websocket":
         raise status.bad_request("Upgrade request required")
     protocol = _websocket_protocol(request, (*remotecommand.WEBSOCKET_PROTOCOLS, ""))
+    if protocol == remotecommand.PROTOCOL_V5 and _has_websockets(node):
+        return await _relay_upgrade(request, pod, node, path, subresource, dialer)
     running = await nodes.open_exec(dialer, pod, node, options, command=command)
     try:
         socket = await _accept(request, protocol)
@@ -228,6 +235,7 @@ async def _port_forward(
         if not ports:
             raise status.bad_request('query parameter "ports" is required')
         path += "?" + "&".join(f"port={port}" for port in ports)
+    if protocol != PORT_FORWARD_TUNNEL_PROTOCOL or _has_websockets(node):
         return await _relay_upgrade(request, pod, node, path, "portforward", dialer)
     headers = spdy_headers((PORT_FORWARD_PROTOCOL,))
     upstream = await nodes.upgrade_connection(dialer, node, pod, path, "portforward", headers, "POST")
@@ -276,11 +284,9 @@ class HijackedResponse(web.StreamResponse):
         return None
 
 
-def requested_upgrade(request: web.BaseRequest) -> str:
-    """Return the lower-cased protocol that the client wants to upgrade to, or an empty string if there is none."""
-    if "upgrade" not in request.headers.get("Connection", "").lower():
-        return ""
-    return request.headers.get("Upgrade", "").lower()
+def _has_websockets(node: JsonObject) -> bool:
+    """Return whether the node's kubelet translates WebSockets itself (KEP-4006). An older one declares nothing."""
+    return versions.is_enabled(WEBSOCKETS) and WEBSOCKETS in declared_by(node)
 
 
 def _websocket_protocol(request: web.BaseRequest, supported: Sequence[str]) -> str:

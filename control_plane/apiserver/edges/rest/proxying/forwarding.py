@@ -16,10 +16,11 @@ from argosy.control_plane.apiserver.edges.streaming.request_state import (
     audit_and_flow_headers,
     audit_response_started,
 )
-from argosy.control_plane.apiserver.edges.streaming.routes import HijackedResponse, requested_upgrade
+from argosy.control_plane.apiserver.edges.streaming.routes import HijackedResponse
 from argosy.streaming import http1
 from argosy.streaming.http1 import HttpFailure
 from argosy.streaming.pipe import hijack_connection, relay
+from argosy.streaming.websocket import requested_upgrade
 
 HOP_BY_HOP_HEADERS: Final = frozenset(
     (

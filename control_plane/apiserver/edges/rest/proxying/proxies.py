@@ -22,13 +22,13 @@ from argosy.control_plane.apiserver.edges.rest.proxying.links import LinkRewrite
 from argosy.control_plane.apiserver.edges.rest.proxying.locations import BackendResolver, ProxyBackend, is_proxyable
 from argosy.control_plane.apiserver.edges.streaming import connect_admission
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
-from argosy.control_plane.apiserver.edges.streaming.routes import requested_upgrade
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
 from argosy.objects import errors
 from argosy.streaming import http1
 from argosy.streaming.http1 import DialFailure, HttpFailure, Target
+from argosy.streaming.websocket import requested_upgrade
 from argosy.wire.http import insecure_tls_context
 
 MAX_REWRITTEN_HTML_BYTES: Final = 4 << 20

@@ -7,11 +7,13 @@ import base64
 import contextlib
 from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 
 import aiohttp
 import orjson
 import pytest
 
+from argosy.node_agent.kubelet_api import websockets
 from argosy.streaming import http1, remotecommand
 from argosy.streaming.exec_session import open_exec_streams, spdy_headers
 from argosy.streaming.http1 import Target
@@ -79,6 +81,20 @@ async def test_output_and_exit_code(path: Any, *, protocol: str) -> None:
     async with websocket(path, exec_url("true"), protocol) as ws:
         assert orjson.loads((await read_channels(ws))[ERROR_CHANNEL]) == {"metadata": {}, "status": "Success"}
         assert ws.close_code == 1000
+
+
+@pytest.mark.parametrize("is_declared", [True, False])
+@scene(stream_path)
+async def test_a_kubelet_translates_websockets_if_it_declares_that(path: Any, *, is_declared: bool) -> None:
+    if not is_declared:
+        del path.node["status"]["declaredFeatures"]
+    with mock.patch.object(websockets, "translate", wraps=websockets.translate) as translate:
+        async with websocket(path, exec_url("cat", stdin=True), PROTOCOL_V5) as ws:
+            await ws.send_bytes(bytes((STDIN,)) + b"in")
+            await ws.send_bytes(bytes((CLOSE_CHANNEL, STDIN)))
+            assert (await read_channels(ws))[STDOUT] == b"in"
+        async with websocket(path, EXEC.replace("exec", "portforward"), remotecommand.PORT_FORWARD_TUNNEL_PROTOCOL):
+            assert translate.call_count == (2 if is_declared else 0)
 
 
 @scene(stream_path)
