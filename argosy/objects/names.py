@@ -179,6 +179,22 @@ def check_dns1035_label(text: str) -> list[str]:
     return problems
 
 
+def mask_trailing_dash(prefix: str) -> str:
+    """Return a generateName prefix in a form that can be validated as an object name.
+
+    A prefix may end in a dash, but a name may not. So a trailing dash and the character before it are replaced by
+    `a`.
+    """
+    return prefix[:-2] + "a" if len(prefix) > 1 and prefix.endswith("-") else prefix
+
+
+def check_finalizer_prefix(text: str) -> list[str]:
+    """Validate that a finalizer has a domain prefix, unless it is one of Kubernetes' own."""
+    if "/" in text or text in ("kubernetes", "orphan", "foregroundDeletion"):
+        return []
+    return ["name is neither a standard finalizer name nor is it fully qualified"]
+
+
 def check_qualified_name(text: str) -> list[str]:
     """Validate `[prefix/]name`, as used for label, annotation and taint keys and for extended resources."""
     parts = text.split("/")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.kinds import columns
 from argosy.kinds.kind import Column, DefaultGcPolicy, FieldGetter, Kind, ServedVersion
-from argosy.objects import durations, names
+from argosy.objects import durations, meta, names
 from argosy.objects.errors import FieldError, invalid_value, required
 from argosy.objects.times import parse_rfc3339, rfc3339_micro
 from argosy.objects.types import JsonObject
@@ -90,7 +90,12 @@ def _check_length(obj: JsonObject, field: str, limit: int) -> list[FieldError]:
 
 def validate_events_v1_create(obj: JsonObject) -> list[FieldError]:
     """Apply the extra rules for events created through events.k8s.io/v1. `obj` and error paths use core/v1 names."""
-    errors = _validate_series(obj)
+    errors = _validate_finalizers(obj) + _validate_series(obj)
+    if prefix := meta.metadata(obj).get("generateName"):
+        problems = names.check_dns_subdomain(names.mask_trailing_dash(prefix))
+        errors += [invalid_value("metadata.generateName", prefix, text) for text in problems]
+    if name := meta.name(obj):
+        errors += [invalid_value("metadata.name", name, text) for text in names.check_dns_subdomain(name)]
     if not obj.get("eventTime"):
         errors.append(required("eventTime"))
     if obj.get("type") not in ("Normal", "Warning"):
@@ -101,6 +106,14 @@ def validate_events_v1_create(obj: JsonObject) -> list[FieldError]:
         "source": source.get("component") or source.get("host"),
     }
     return errors + [invalid_value(field, "", "needs to be unset") for field, value in given.items() if value]
+
+
+def _validate_finalizers(obj: JsonObject) -> list[FieldError]:
+    return [
+        invalid_value(f"metadata.finalizers[{index}]", name, text)
+        for index, name in enumerate(meta.finalizers(obj))
+        for text in names.check_finalizer_prefix(name)
+    ]
 
 
 def _validate_series(obj: JsonObject) -> list[FieldError]:
@@ -118,6 +131,7 @@ def _validate_series(obj: JsonObject) -> list[FieldError]:
 def validate_events_v1_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate an update made through events.k8s.io/v1. Both objects are in core/v1 form."""
     errors = _validate_series(new) if new.get("series") != old.get("series") else []
+    errors += _validate_finalizers(new)
     for field in _IMMUTABLE_FIELDS:
         if (new.get(field) or None) != (old.get(field) or None):
             path = "reportingController" if field == "reportingComponent" else field
@@ -210,6 +224,7 @@ EVENT = Kind(
     singular="event",
     namespaced=True,
     short_names=("ev",),
+    name_is_path_segment=True,
     other_versions=(EVENTS_V1,),
     validate=validate,
     allow_create_on_update=True,

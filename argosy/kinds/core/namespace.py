@@ -62,9 +62,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
     path = "spec.finalizers"
     for name in (obj.get("spec") or {}).get("finalizers") or ():
         errors += [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
-        if "/" not in name and name != KUBERNETES_FINALIZER:
-            detail = "name is neither a standard finalizer name nor is it fully qualified"
-            errors.append(invalid_value(path, name, detail))
+        errors += [invalid_value(path, name, text) for text in names.check_finalizer_prefix(name)]
     return errors
 
 

@@ -57,8 +57,10 @@ def validate(obj: JsonObject) -> list[FieldError]:
     group, version = spec.get("group") or "", spec.get("version") or ""
     failures: list[FieldError] = []
     wanted = f"{version}.{group}"
+    detail = f'must be `spec.version+"."+spec.group`: "{wanted}"'
+    if (prefix := meta.metadata(obj).get("generateName")) and prefix != wanted:
+        failures.append(invalid_value("metadata.generateName", prefix, detail))
     if meta.name(obj) != wanted:
-        detail = f'must be `spec.version+"."+spec.group`: "{wanted}"'
         failures.append(invalid_value("metadata.name", meta.name(obj), detail))
     if not group and version != "v1":
         failures.append(required("spec.group", "only v1 may have an empty group and it better be legacy kube"))

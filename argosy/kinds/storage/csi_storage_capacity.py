@@ -26,7 +26,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
         except quantity.QuantityError as error:
             errors.append(invalid_value(field, size, str(error)))
         else:
-            if amount.nano < 0:
+            if amount.nano < 0 and field == "capacity":
                 errors.append(invalid_value(field, str(size), "must be greater than or equal to 0"))
     return errors
 

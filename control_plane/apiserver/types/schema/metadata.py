@@ -22,7 +22,6 @@ from argosy.objects.types import JsonObject
 MAX_ANNOTATIONS_BYTES: Final = 256 << 10
 FOREGROUND_FINALIZER: Final = "foregroundDeletion"
 ORPHAN_FINALIZER: Final = "orphan"
-STANDARD_FINALIZERS: Final = ("kubernetes", ORPHAN_FINALIZER, FOREGROUND_FINALIZER)
 LENIENT_FINALIZER_GROUPS: Final = frozenset(
     (
         "admissionregistration.k8s.io",
@@ -124,21 +123,12 @@ def validate_name(kind: Kind, name: str) -> list[str]:
     return names.check_dns_subdomain(name)
 
 
-def _mask_dash(prefix: str) -> str:
-    """Return a generateName prefix in a form that can be validated as an object name.
-
-    A prefix may end in a dash, but a name may not. So a trailing dash and the character before it are replaced by
-    `a`.
-    """
-    return prefix[:-2] + "a" if len(prefix) > 1 and prefix.endswith("-") else prefix
-
-
 def validate(obj: JsonObject, kind: Kind, *, is_create: bool = True) -> list[FieldError]:
     """Return the errors in an object's metadata. generateName is checked only if `is_create`, that is, on create."""
     metadata = obj["metadata"]
     found: list[FieldError] = []
     if is_create and (prefix := metadata.get("generateName")):
-        for text in validate_name(kind, _mask_dash(prefix)):
+        for text in validate_name(kind, names.mask_trailing_dash(prefix)):
             found.append(errors.invalid_value("metadata.generateName", prefix, text))
     if name := metadata.get("name"):
         for text in validate_name(kind, name):
@@ -236,10 +226,9 @@ def _validate_finalizers(finalizers: list[str], kind: Kind) -> list[FieldError]:
             errors.invalid_value("metadata.finalizers", name, text) for text in names.check_qualified_name(name)
         ]
     for index, name in enumerate(finalizers):
-        if errors.are_enough(found):
+        if lenient or errors.are_enough(found):
             break
-        if "/" not in name and name not in STANDARD_FINALIZERS and not lenient:
-            detail = "name is neither a standard finalizer name nor is it fully qualified"
+        for detail in names.check_finalizer_prefix(name):
             found.append(errors.invalid_value(f"metadata.finalizers[{index}]", name, detail))
     if FOREGROUND_FINALIZER in finalizers and ORPHAN_FINALIZER in finalizers:
         detail = f"finalizer {ORPHAN_FINALIZER} and {FOREGROUND_FINALIZER} cannot be both set"

@@ -3,6 +3,8 @@
 from tests.scene import scene
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+CAPACITIES = "/apis/storage.k8s.io/v1/namespaces/default/csistoragecapacities"
+EVENTS = "/apis/events.k8s.io/v1/namespaces/default/events"
 PODS = "/api/v1/namespaces/default/pods"
 SCHEMA = "spec.validation.openAPIV3Schema"
 
@@ -23,9 +25,33 @@ def owned_pod(api_version):
     return pod() | {"metadata": {"name": "a", "ownerReferences": [owner]}}
 
 
+def event(**metadata):
+    fields = dict.fromkeys(("reportingController", "reportingInstance", "action", "reason"), "a")
+    return {
+        "metadata": {"name": "a", **metadata},
+        "eventTime": "2026-01-02T03:04:05.000006Z",
+        "type": "Normal",
+        **fields,
+    }
+
+
+def api_service(**metadata):
+    spec = {"group": "a.b", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}
+    return {"metadata": {"name": "v1.a.b", **metadata}, "spec": spec}
+
+
+CAPACITY = {"metadata": {"name": "a"}, "storageClassName": "a"}
 CONSTRAINT = {"anyOf": [{"properties": {"a": {"minLength": 1}}}]}
 SELECTOR = {"requirements": [{"key": "A b", "operator": "Exists"}]}
 CASES = [
+    (CAPACITIES, CAPACITY | {"maximumVolumeSize": "-1"}, 201, set()),
+    (CAPACITIES, CAPACITY | {"capacity": "-1"}, 422, {"capacity"}),
+    (EVENTS, event(finalizers=["a/b", "orphan"]), 201, set()),
+    (EVENTS, event(finalizers=["a"]), 422, {"metadata.finalizers[0]"}),
+    ("/api/v1/namespaces/default/events", {"metadata": {"name": "system:a.1"}}, 201, set()),
+    (EVENTS, event(name="a:b"), 422, {"metadata.name"}),
+    ("/api/v1/namespaces", {"metadata": {"name": "a"}, "spec": {"finalizers": ["orphan"]}}, 201, set()),
+    ("/apis/apiregistration.k8s.io/v1/apiservices", api_service(generateName="a"), 422, {"metadata.generateName"}),
     (CRDS, crd({"uniqueItems": True}, conversion={}), 422, {"spec.conversion.strategy", f"{SCHEMA}.uniqueItems"}),
     (CRDS, crd(CONSTRAINT), 422, {f"{SCHEMA}.properties[a]"}),
     (CRDS, crd(CONSTRAINT | {"properties": {"a": {"type": "string"}}}), 201, set()),
