@@ -20,7 +20,7 @@ from tests.peers.answers import Response
 from tests.peers.comparison import Server
 from tests.peers.writes import servers
 from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
-from tests.peers.writes.differences import compare
+from tests.peers.writes.differences import compare, list_leaves
 from tests.peers.writes.known import KnownDifference, find_known
 
 
@@ -31,6 +31,9 @@ async def record(peer: Server, seed: int, requests: int, path: Path) -> None:
     partial = path.with_suffix(".partial")
     with partial.open("w", encoding="utf-8") as file:
         for index, (resource, weight) in enumerate(zip(resources, weights, strict=True)):
+            if resource.is_stored:
+                case = await CaseGenerator(peer, schemas, resource, f"s{seed}r{index}names").record_names()
+                print(json.dumps(case, default=vars), file=file)
             sent = 0
             while sent < requests * weight / sum(weights):
                 case = await CaseGenerator(peer, schemas, resource, f"s{seed}r{index}n{sent}").record()
@@ -75,9 +78,11 @@ class Report:
         for difference in compare(response, Response(step.status, (), step.response)):
             request = f"{self._version} {case.kind} {step.verb}/{step.subresource}"
             line = f"{request} {difference.place} = {difference.text} <- {json.dumps(step.body)}".replace("\n", " ")
-            if known := lasting.get(difference.place) or find_known(line):
+            leaves = list_leaves(difference)
+            inherited = lasting[leaves[0]] if lasting.keys() >= set(leaves) else lasting.get(difference.place)
+            if known := inherited or find_known(line):
                 if difference.place.startswith("object") and step.verb != "dry-run":
-                    lasting[difference.place] = known
+                    lasting |= dict.fromkeys((difference.place, *leaves), known)
                 listed.add(known.documented)
             else:
                 is_unlisted = True

@@ -20,6 +20,7 @@ from tests.peers.objects import SEEDS, Schemas, instantiate_seed
 from tests.peers.writes.edits import Editor, FieldPath, apply_merge_patch, field_paths, merge_patch_between
 
 ALL_SEEDS = SEEDS + yaml.safe_load(Path(__file__).with_name("seeds.yaml").read_text(encoding="utf-8"))
+NAMES = ("", "n.b", "1n", "N", "n:b", "n_b", "n b", "n-", "ñ", "n%b", "..", *("n" * size for size in (53, 64, 254)))
 CREATES = 10
 UPDATES = 8
 MAX_ATTEMPTS = 10
@@ -171,6 +172,13 @@ class CaseGenerator:
                     await self._send_edits(verbs, name, UPDATES if name == "status" else 2)
                 await self._send_edits(UPDATE_VERBS, "", 2)  # Some rules for updates depend on the status.
                 await self._send("get", "", None)
+        return self._case
+
+    async def record_names(self) -> Case:
+        """Try the names that tell the kinds' naming rules apart. Edits never change a name."""
+        async with self._session:
+            for name in NAMES:
+                await self._send("dry-run", "", apply_merge_patch(self._seed, {"metadata": {"name": name}}))
         return self._case
 
     async def _send_edits(self, verbs: tuple[str, ...], subresource: str, count: int) -> None:

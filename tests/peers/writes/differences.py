@@ -38,6 +38,18 @@ def compare(ours: Response, theirs: Response) -> list[Difference]:
     return [Difference(codes, f"{message(ours)} | {message(theirs)}")]
 
 
+def list_leaves(difference: Difference) -> list[str]:
+    """Return the fields that differ. Unlike its place, they stay the same when a sibling comes or goes."""
+    absent = json.dumps(_ABSENT)
+    present = difference.text.removeprefix(f"{absent} | ").removesuffix(f" | {absent}")
+
+    def walk(value: Any, path: str) -> list[str]:
+        children = value.items() if isinstance(value, dict) else ()
+        return [leaf for key, item in children for leaf in walk(item, f"{path}.{key}")] or [path]
+
+    return [difference.place] if present == difference.text else walk(json.loads(present), difference.place)
+
+
 def _rejected_fields(response: Response) -> dict[str, str]:
     causes = response.body.get("details", {}).get("causes", ()) if response.status == 422 else ()
     return {cause["field"]: cause.get("message", "") for cause in causes if cause.get("field")}

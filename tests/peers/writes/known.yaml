@@ -13,7 +13,7 @@
   - 'CustomResourceDefinition \S+ 422\|422 only \w+ rejects (status\.storedVersions|spec\.conversion\.strategy) '
 - documented: A resize that adds or removes containers
   patterns:
-  - 'Pod \w+/resize 422\|422 only upstream rejects (spec\.resources\.claims|\S+\.securityContext\.|spec = [^<]*QOS Class|\[\] = [^<]*pod-level)'
+  - 'Pod \w+/resize 422\|422 only upstream rejects (spec\.resources\.claims|spec\.volumes|\S+\.securityContext\.|spec = [^<]*QOS Class|\[\] = [^<]*pod-level)'
   - '^1\.34 Pod replace/resize 422\|422 only Argosy rejects spec\.(c|initC|ephemeralC)ontainers.* <- .*"initContainers"'
 - documented: A few errors name the field differently
   patterns:
@@ -30,7 +30,7 @@
   - 'ResourceSlice \S+ 422\|422 only \w+ rejects spec\.devices\[\]\.(attributes|capacity)(\[\])? '
   - 'VolumeAttachment \S+ 422\|422 only Argosy rejects spec\.(attacher|source\.persistentVolumeName) '
   - '^1\.33 CertificateSigningRequest \S+ 422\|422 only upstream rejects status\.conditions\[\]\.type = [^<]*mutually exclusive'
-  - '^1\.34 ResourceClaim\w* \S+ 422\|422 only upstream rejects \S+\.exactly\.deviceClassName .* <- .*"firstAvailable"'
+  - '^1\.34 ResourceClaim\w* \S+ 422\|422 only upstream rejects \S+\.exactly\.\S+ .* <- .*"firstAvailable"'
 - documented: An empty list or map is treated as an omitted one
   patterns:
   - 'only upstream rejects \S*?(\w+) = \S+ Forbidden.* <- .*\1(", "value)?": (\[\]|\{\})'
@@ -38,15 +38,18 @@
   - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
   - '(WebhookConfiguration|NetworkPolicy) \S+ object \.metadata\.generation = .* <- .*(\[\]|matchLabels(", "value)?": \{\}|"caBundle": "")'
   - 'CustomResourceDefinition \S+ 20[01]\|422 .*allowed at the root of the schema.* <- .*"patternProperties": \{\}'
-  - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
-  - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
+  - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
+  - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
   - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
 - documented: Some empty lists are returned as `[]`
   patterns:
+  - 'object \S*\.(podFailurePolicy\.rules|status\.currentMetrics) = \[\] \| "\(absent\)"'
+  - ' CSINode \S+ object \.metadata\.managedFields = \{\} \| "\(absent\)"'
   - ' (LimitRange|CSINode|EndpointSlice) \S+ object \.(spec\.limits|spec\.drivers|endpoints|ports) = \[\] \| "\(absent\)"'
   - '^1\.33 StatefulSet \S+ object \S+\.nodeSelectorTerms = \[\] \| "\(absent\)"'
 - documented: Fractions of a second are dropped before
   patterns:
+  - 'object \.metadata\.managedFields[^<]*f:lastPhaseTransitionTime.* <- .*05\.5\+01:00'
   - 'only upstream rejects (status\.\w+Time|spec|spec\.template) = .* <- .*05\.5\+01:00'
   - 'object \.status\.lastPhaseTransitionTime = "\(now\)" \| "2026-01-02T02:04:05Z"'
 - documented: Reviews have no `managedFields`
@@ -78,6 +81,7 @@
   - '(ServiceCIDR|ResourceClaim) \w+/status \S+ only Argosy rejects metadata\.deletionTimestamp '
 - documented: Ownership can differ for fields that a write drops or ignores
   patterns:
+  - '^1\.34 ResourceClaim \w+/status object \.metadata\.managedFields[^<]*f:metadata'
   - ' \w+/(resize|ephemeralcontainers|approval) object \.metadata\.managedFields'
   - 'CertificateSigningRequest (apply/|\w+/status) object \.metadata\.managedFields'
   - 'ServiceCIDR (\w+/status object \.metadata\.managedFields|\S+ object \.metadata\.managedFields\S+/\.f:status = "\(absent\)")'
@@ -86,7 +90,8 @@
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
 - documented: for values that upstream serializes with a `null`
   patterns:
-  - ' apply/\w* object \.metadata\.managedFields\.peers/Update\S* = .* \| "\(absent\)" <- .*"(conditions|resource|dataSource\w*|volumeClaimTemplates)": '
+  - ' apply/\w* object \S+peers/Update\S*(f:dataSourceRef = "\(absent\)" \| \{"f:apiGroup": \{\}\}|f:requestMappings = "\(absent\)")'
+  - ' apply/\w* object \.metadata\.managedFields\.peers/Update\S* = .* \| "\(absent\)" <- .*"(conditions|resource|terminated|running|dataSource\w*|volumeClaimTemplates)": '
   - '^1\.34 ResourceSlice json/ object \S+f:devices = "\(absent\)" .*"remove", "path": "/spec/devices"'
   - ' Job \w+/status object \S+peers/Update/status\.f:status\.f:conditions = \{\} \| "\(absent\)"'
 - documented: 'there is no `creationTimestamp: null`'
@@ -147,8 +152,8 @@
   - 'AccessReview \S+ \S+ only Argosy rejects metadata = [^<]*(deletion|creationTimestamp|uid|selfLink)'
 - documented: A Service is validated before its IP families and node ports are assigned
   patterns:
-  - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(not configured for dual-stack|nodePort: Duplicate value|not in the valid range)'
-  - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"nodePort": (?!3000[56]\b|0))'
+  - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(not configured (for dual-stack|on this cluster)|nodePort: Duplicate value|not in the valid range)'
+  - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"ipFamilies": \["IPv6"|"nodePort": (?!3000[56]\b|0))'
   - ' Service replace/ 422\|422 only Argosy rejects spec\.selector .* <- .*"clusterIP": "None"'
 - documented: An update that omits `ipFamilies` is checked with the stored ones
   patterns:
@@ -162,9 +167,11 @@
   - ' (?!dry-run|create)\w+/ object \.metadata\.managedFields\S+f:(downwardAPI(\.f:items)?|projected(\.f:sources)?) = .* <- .*"resourceFieldRef": \{(?![^}]*divisor)'
 - documented: A map that an apply empties stays
   patterns:
+  - '^1\.3[34] \w+ apply/ \S+ only Argosy rejects \S+\.valueFrom = [^<]*must specify one of.* <- (?!.*"valueFrom")'
   - '^1\.3[34] Job apply/status object \.status\.uncountedTerminatedPods = \{\} \| "\(absent\)"'
 - documented: Every map of quantities is rounded up
   patterns:
+  - 'Pod \w+/status object \.metadata\.managedFields[^<]*ontainerStatuses.* <- .*"0\.0001"'
   - 'RuntimeClass \S+ object \.overhead\.podFixed\.\S+ = "1m" \| "\d+[un]"'
 - documented: Bytes must be base64
   patterns:
@@ -172,3 +179,21 @@
 - documented: A `distinctAttribute` therefore does not keep `consumedCapacity`
   patterns:
   - '^1\.34 ResourceClaim \w+/status 200\|422 only upstream rejects status\.allocation = .*immutable <- .*"consumedCapacity"'
+- documented: are validated strictly even without `StrictIPCIDRValidation`
+  patterns:
+  - ' Node \S+ \S+ only Argosy rejects spec\.podCIDRs\[\] = [^<]*bits set beyond'
+- documented: A token that starts with a space
+  patterns:
+  - ' TokenReview \S+ object \.status\..* <- .*"token": " '
+- documented: also ignores `generateName`
+  patterns:
+  - ' \w+/status object \.metadata\.generateName = '
+- documented: A forbidden change of a ServiceCIDR's CIDRs
+  patterns:
+  - ' ServiceCIDR (?!dry-run|create)\w+/ 422\|422 only Argosy rejects spec\.cidrs\[\] '
+- documented: A LimitRange needs a name
+  patterns:
+  - 'LimitRange dry-run/ 422\|201 only Argosy rejects metadata\.name = \S+ Required'
+- documented: A Job's invalid name is also reported in its labels
+  patterns:
+  - ' Job dry-run/ 422\|422 only Argosy rejects metadata\.labels = .* <- (?!.*"labels")'
