@@ -45,8 +45,8 @@ class NumberType:
         """Describe the accepted numbers for the user, such as "1 to 10" or "0 or more"."""
         if self.choices:
             return " or ".join(map(str, self.choices))
-        most = "" if self.maximum == float("inf") else f" to {self.maximum:g}"
-        return f"{self.minimum:g}{most or ' or more'}"
+        most = "" if self.maximum == float("inf") else f" to {self.maximum:.10g}"
+        return f"{self.minimum:.10g}{most or ' or more'}"
 
 
 @dataclass(frozen=True)
