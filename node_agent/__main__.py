@@ -12,11 +12,13 @@ import signal
 import sys
 from collections.abc import Coroutine, Sequence
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 import aiohttp.web  # noqa: F401  # by the server, at once: what is loaded here is shared (deploy/supervisor/zygote.py)
 import uvloop
 
 from argosy import logs
+from argosy.base.optional_dependencies import require_tracing_extra
 from argosy.client import Client
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.flags import parse
@@ -60,6 +62,9 @@ from argosy.wire.http import StreamHttpClient
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Channel, Tls
 
+if TYPE_CHECKING:
+    from argosy.daemon.tracing import Tracer
+
 log = logs.get("node_agent")
 
 
@@ -77,6 +82,21 @@ def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgr
     return sandbox_check.CheckedRuntime(measured, cgroups.container_cgroup_settings(), check)
 
 
+def _dial_runtime(config: Config, host: Host, network: Http2Network) -> tuple[Channel, Tracer | None]:
+    """Return the channel to the container runtime, and the tracer of its calls if tracing is on."""
+    channel = network.dial(config.runtime_endpoint)
+    if not config.tracing_endpoint:
+        return channel, None
+    require_tracing_extra()
+    from argosy.config_file.tracing import TracingSettings
+    from argosy.daemon.tracing import Tracer
+    from argosy.node_agent.runtime.traced import TracedChannel
+
+    settings = TracingSettings(config.tracing_endpoint, config.tracing_sampling_rate_per_million)
+    tracer = Tracer(settings, host, network, {"service.name": "kubelet", "host.name": config.node_name})
+    return TracedChannel(channel, tracer), tracer
+
+
 def build_real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
     """Build the kubelet's access to a real node: its container runtime, cgroups, files, volumes and network.
 
@@ -89,7 +109,7 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
         timed=lambda work: metrics.cgroups.time_block(host.clock, work),
         pod_max_pids=config.pod_max_pids,
     )
-    channel = network.dial(config.runtime_endpoint)
+    channel, tracer = _dial_runtime(config, host, network)
     runtime = _runtime(config, channel, instrument_channel(channel, host.clock, metrics), cgroups)
     plugins = PluginRegistry(config.root_dir, network)
     machine = Machine(
@@ -116,6 +136,7 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
         http=http,
         boot_tracker=BootIdFile(config.root_dir),
         metrics=metrics,
+        tracer=tracer,
         local_path_dir=config.local_path_dir,
         pod_cgroup_dirs=cgroups.pod_cgroup_dirs,
         lacks_cgroups=not cgroups.is_mounted,
@@ -195,10 +216,14 @@ async def main(config: Config) -> None:
             checkpoints=ContainerCheckpoints(runtime, config.root_dir, host.clock),
         )
         jobs.append(_serve(server, certificates))
+    if machine.tracer is not None:
+        machine.tracer.exporter.start()
     try:
         await _run(agent, jobs)
     finally:
         await client.close()
+        if machine.tracer is not None:
+            await machine.tracer.exporter.close()
 
 
 async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]) -> None:

@@ -270,6 +270,7 @@ class NodeAgent:
             shims=machine.shims or ShimManager(),
             claims=self._dra or ClaimPreparer(),
             metrics=machine.metrics,
+            tracer=machine.tracer,
             faults=FaultGate(self._faults, self._service_informer.get),
         )
 

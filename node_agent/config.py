@@ -234,6 +234,8 @@ class Config:
         "the cluster keeps running without this node: on shutdown, mark pods Failed if a "
         "controller will replace them",
     )
+    tracing_endpoint: str = option("", "OpenTelemetry collector that receives spans, host:port; empty: no tracing")
+    tracing_sampling_rate_per_million: int = option(0, "how many of a million new traces are sampled")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "log to this file instead of stderr")
 
@@ -249,6 +251,7 @@ def validate_gated_flags(config: Config) -> None:
         ("max_container_restart_period", "KubeletCrashLoopBackOffMax"),
         ("cpu_cfs_quota_period", "CustomCPUCFSQuotaPeriod"),
         ("enable_system_log_query", "NodeLogQuery"),
+        ("tracing_endpoint", "KubeletTracing"),
     ):
         if getattr(config, name) != getattr(Config, name) and not versions.is_enabled(gate):
             raise ValueError(f"--{name.replace('_', '-')} requires the feature gate {gate}; enable it")

@@ -18,6 +18,7 @@ CLOUD_MODULES: Final = {
     "azure": ("azure.identity", "azure.mgmt.compute"),
 }
 """The modules that each cloud provider's optional dependencies install."""
+TRACING_MODULES: Final = ("opentelemetry.sdk.trace", "opentelemetry.exporter.otlp.proto.common")
 NEWEST_PYTHON: Final = (3, 14)
 OLDEST_GLIBC: Final = (2, 28)
 SUPPORTED_ARCHITECTURES: Final = ("x86_64", "aarch64")
@@ -77,12 +78,19 @@ def require_linux(feature: str, alternative: str = "run it in a Linux VM or cont
 
 def require_cloud_extra(name: str) -> None:
     """Raise ValueError with the install command if a cloud's extra is missing. The library itself is not imported."""
-    for module in CLOUD_MODULES[name]:
+    _require_extra(name, CLOUD_MODULES[name], "this cloud provider")
+
+
+def require_tracing_extra() -> None:
+    """Raise ValueError with the install command if OpenTelemetry is missing."""
+    _require_extra("tracing", TRACING_MODULES, "tracing")
+
+
+def _require_extra(name: str, modules: tuple[str, ...], purpose: str) -> None:
+    for module in modules:
         try:
             is_there = importlib.util.find_spec(module) is not None
         except ModuleNotFoundError:
             is_there = False
         if not is_there:
-            raise ValueError(
-                f"the library for this cloud provider is not installed ({module}): {install_command(name)}"
-            )
+            raise ValueError(f"the library for {purpose} is not installed ({module}): {install_command(name)}")

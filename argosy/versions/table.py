@@ -28,6 +28,7 @@ class Gate(NamedTuple):
 
 
 GATES: Final = {
+    "APIServerTracing": Gate("on ON ON ON"),
     "AggregatedDiscoveryRemoveBetaType": Gate("on on ON ON"),
     "AuthorizePodWebsocketUpgradeCreatePermission": Gate("- - on on"),
     "CRDObservedGenerationTracking": Gate(
@@ -133,6 +134,7 @@ GATES: Final = {
     "KubeletPodResourcesDynamicResources": Gate("off on on ON"),
     "KubeletPodResourcesGet": Gate("off on on ON"),
     "KubeletServiceAccountTokenForCredentialProviders": Gate("off on on on"),
+    "KubeletTracing": Gate("on ON ON ON"),
     "MatchLabelKeysInPodTopologySpread": Gate(
         "on on on on", fields="PodSpec.topologySpreadConstraints.*.matchLabelKeys"
     ),
@@ -253,9 +255,9 @@ FIXED_GATES: Final = {
     "off off on on": "InformerResourceVersion WatchListClient",
     "off on ON ON": "DisableAllocatorDualWrite",
     "off on on on": "ListFromCacheSnapshot WindowsGracefulNodeShutdown",
-    "on ON ON ON": "APIServerTracing AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
+    "on ON ON ON": "AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
     "AuthorizeWithSelectors ConsistentListFromCache JobPodReplacementPolicy "
-    "KubeletCgroupDriverFromCRI KubeletTracing MultiCIDRServiceAllocator NodeSwap "
+    "KubeletCgroupDriverFromCRI MultiCIDRServiceAllocator NodeSwap "
     "OrderedNamespaceDeletion PodLifecycleSleepAction PodLifecycleSleepActionAllowZero "
     "RecoverVolumeExpansionFailure RelaxedDNSSearchValidation "
     "RelaxedEnvironmentVariableValidation ResilientWatchCacheInitialization "

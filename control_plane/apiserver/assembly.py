@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from argosy import versions
+from argosy.base.optional_dependencies import require_tracing_extra
 from argosy.control_plane.apiserver.access.audit import auditor as auditors
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
 from argosy.control_plane.apiserver.access.auth import modes, static_tokens
@@ -66,6 +67,7 @@ from argosy.wire.rpc import Network, Tls
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.auth.external_signer import ExternalSigner
+    from argosy.daemon.tracing import Tracer
 
 EVENTS_KEY_PREFIX = REGISTRY_PREFIX + "events/"
 
@@ -94,6 +96,11 @@ class ServerComponents:
     auditor: Auditor | None
     healthy: bool = False
 
+    @property
+    def tracer(self) -> Tracer | None:
+        """The tracer that requests and their webhook calls share, or None if tracing is off."""
+        return self.webhooks.tracer
+
 
 def build_components(
     config: Config, host: Host, network: Network, http: PooledHttpClient, kinds: Iterable[Kind]
@@ -116,7 +123,7 @@ def build_components(
     authentication = _authentication(config, host, resources, tokens, http, external_signer=external_signer)
     endpoints = ServiceResolver(resources, host.rng)
     counted = InstrumentedHttpClient(http, host.clock)
-    webhooks = WebhookClient(counted, endpoints, host.clock)
+    webhooks = WebhookClient(counted, endpoints, host.clock, _tracer(config, host, network))
     admitted = AdmissionMetrics(host.clock)
     plugins = order.build_admission_plugins(
         config,
@@ -165,6 +172,19 @@ def build_components(
         http=http,
         auditor=auditors.build_auditor(config, host, metrics.audit),
     )
+
+
+def _tracer(config: Config, host: Host, network: Network) -> Tracer | None:
+    if not config.tracing_config_file:
+        return None
+    if not versions.is_enabled("APIServerTracing"):
+        raise ValueError("--tracing-config-file requires the feature gate APIServerTracing; enable it")
+    require_tracing_extra()
+    from argosy.config_file.tracing import read_file
+    from argosy.daemon.tracing import Tracer
+
+    resource = {"service.name": "apiserver", "service.instance.id": server_id(config)}
+    return Tracer(read_file(config.tracing_config_file), host, network, resource)
 
 
 def _metrics(

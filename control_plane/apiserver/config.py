@@ -104,6 +104,7 @@ class Config:
     audit_log_maxage: int = option(366, "days to keep old audit logs; 0: no limit")
     audit_log_maxbackup: int = option(100, "number of old audit logs to keep; 0: all")
     audit_log_maxsize: int = option(100, "size in megabytes at which the audit log is rotated; 0: never")
+    tracing_config_file: str = option("", "TracingConfiguration file that names an OpenTelemetry collector")
     recording_part: str = option(
         "", "DIRECTORY/NAME that this server writes to while the recording in DIRECTORY is on"
     )

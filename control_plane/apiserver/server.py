@@ -132,6 +132,8 @@ class ApiServer:
             tasks.append(
                 background.spawn(encryption.run(self.components.feeder.reload_if_undecryptable), "encryption")
             )
+        if self.components.tracer is not None:
+            self.components.tracer.exporter.start()
         try:
             if (signer := self.components.authentication.external_signer) is not None:
                 await self._until_stopped(signer.start(self.config.service_account_max_token_expiration), tasks)
@@ -252,3 +254,5 @@ class ApiServer:
             await signer.close()
         if self.components.auditor is not None:
             await self.components.auditor.close()
+        if self.components.tracer is not None:
+            await self.components.tracer.exporter.close()

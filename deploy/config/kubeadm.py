@@ -52,6 +52,7 @@ _FILES: Final = {
         "token-auth-file",
         "authentication-config",
         "oidc-ca-file",
+        "tracing-config-file",
     ),
     "scheduler": ("config",),
 }

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy.config_file import tracing
 from argosy.config_file.documents import Document, FieldPath
 from argosy.config_file.schema import (
     AnyType,
@@ -72,6 +73,7 @@ FLAG_BY_FIELD: Final = {
     "topologyManagerPolicyOptions": "topology-manager-policy-options",
     "enableSystemLogQuery": "enable-system-log-query",
     "memorySwap": "swap-behavior",
+    "tracing": "tracing-endpoint",
     "featureGates": "feature-gates",
 }
 """The supported fields and their flags, which have the same names upstream and in Argosy."""
@@ -200,6 +202,10 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
                 values = enumerate(texts) if isinstance(texts, list) else [(0, texts)]
                 text = ", ".join(report.document.original_spelling((*here, name, at), value) for at, value in values)
                 apply_flag(report, here, FLAG_BY_FIELD[key], f"{name}:{text}", node)
+        elif key == "tracing" and value is not None:
+            settings = tracing.read_fields(report, here, value)
+            node.flags.append(f"--tracing-endpoint={settings.endpoint}")
+            node.flags.append(f"--tracing-sampling-rate-per-million={settings.rate_per_million}")
         elif key == "reservedMemory" and value is not None:
             items = validate_value(report, _RESERVED_MEMORY, value, here) or ()
             parts = (f"{item.get('numaNode', 0)}:{_as_flag_value(key, item.get('limits', {}))}" for item in items)

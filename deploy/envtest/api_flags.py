@@ -83,6 +83,7 @@ _IMPLEMENTED: Final = (
     ("tls-cert-file", "string", "certificate of this server"),
     ("tls-private-key-file", "string", "private key for --tls-cert-file"),
     ("token-auth-file", "string", "file of bearer tokens: token,user,uid,groups"),
+    ("tracing-config-file", "string", "TracingConfiguration file that names an OpenTelemetry collector"),
 )
 _FIXED: Final = (
     ("allow-privileged", "bool", "true"),

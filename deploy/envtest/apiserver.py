@@ -87,6 +87,7 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
         audit_log_maxage=flags.get_int("audit-log-maxage", defaults.audit_log_maxage),
         audit_log_maxbackup=flags.get_int("audit-log-maxbackup", defaults.audit_log_maxbackup),
         audit_log_maxsize=flags.get_int("audit-log-maxsize", defaults.audit_log_maxsize),
+        tracing_config_file=flags.get_string("tracing-config-file"),
         event_ttl_s=flags.get_duration_s("event-ttl", defaults.event_ttl_s),
         max_requests_inflight=flags.get_int("max-requests-inflight", defaults.max_requests_inflight),
         max_mutating_requests_inflight=flags.get_int(

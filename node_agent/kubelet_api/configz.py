@@ -18,6 +18,10 @@ from argosy.objects.types import JsonObject
 def build_configz(config: Config) -> JsonObject:
     """Return the body of the kubelet's `/configz` endpoint: its settings as a KubeletConfiguration."""
     address, _, port = config.listen.rpartition(":")
+    tracing = {
+        "endpoint": config.tracing_endpoint,
+        "samplingRatePerMillion": config.tracing_sampling_rate_per_million,
+    }
     return {
         "kubeletconfig": {
             "apiVersion": "kubelet.config.k8s.io/v1beta1",
@@ -76,6 +80,7 @@ def build_configz(config: Config) -> JsonObject:
             "evictionPressureTransitionPeriod": format_go_duration(config.pressure_transition_s),
             "enableSystemLogHandler": True,
             "enableSystemLogQuery": config.enable_system_log_query,
+            **({"tracing": tracing} if config.tracing_endpoint else {}),
         }
     }
 

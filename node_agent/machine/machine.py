@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from argosy.client import Client
 from argosy.events import EventRecorder
@@ -24,6 +24,9 @@ from argosy.node_agent.runtime.leaked_addresses import AddressLeases
 from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
+
+if TYPE_CHECKING:
+    from argosy.daemon.tracing import Tracer
 
 
 class NodeNetwork(AddressLeases, Protocol):
@@ -87,6 +90,7 @@ class Machine:
     skips_probe_delays: bool = False
     """Whether containers need no time to start, as simulated ones do not."""
     metrics: KubeletMetrics = field(default_factory=KubeletMetrics)
+    tracer: Tracer | None = None
     assignments: ResourceAssigner = field(default_factory=ResourceAssigner)
     """Assigns exclusive devices, CPUs and memory to containers."""
     shims: ShimManager | None = None

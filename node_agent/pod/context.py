@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
 
 from argosy.client import Resource
 from argosy.events import EventRecorder
@@ -28,6 +29,9 @@ from argosy.node_agent.runtime.interface import Resources, Runtime
 from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
+
+if TYPE_CHECKING:
+    from argosy.daemon.tracing import Tracer
 
 MAX_PARALLEL_SANDBOX_STARTS = 8
 
@@ -94,6 +98,7 @@ class PodContext:
     shims: ShimManager = field(default_factory=ShimManager)
     claims: ClaimPreparer = field(default_factory=ClaimPreparer)
     metrics: KubeletMetrics = field(default_factory=KubeletMetrics)
+    tracer: Tracer | None = None
     faults: FaultHooks = field(default_factory=FaultHooks)
     sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(MAX_PARALLEL_SANDBOX_STARTS))
     """Limits how many sandboxes are created concurrently."""

@@ -281,7 +281,8 @@ class PodWorker:
     async def _guarded_sync(self) -> float:
         """Run one sync, handling its errors, and return the seconds until the next is due."""
         termination = self._termination()
-        task = asyncio.get_running_loop().create_task(self._sync(termination), name=f"pod {self.uid}")
+        sync = self._sync if self._context.tracer is None else self._traced_sync
+        task = asyncio.get_running_loop().create_task(sync(termination), name=f"pod {self.uid}")
         under_way = self._running_sync = RunningSync(task, termination)
         operation = "kill" if termination else "create" if self._local.stage is PodStage.NEW else "sync"
         self._steady = False
@@ -324,6 +325,21 @@ class PodWorker:
             self._retry_s > REPORT_AFTER_BACKOFF_S and self._termination() is not None
         ):
             self._local.warn("FailedSync", message)
+
+    async def _traced_sync(self, termination: Termination | None) -> float:
+        """Run `_sync` in a span that is named after upstream's function for the pod's state."""
+        assert self._context.tracer is not None
+        name = "syncTerminatedPod" if self.is_terminal else "syncTerminatingPod" if self.is_stopping else "syncPod"
+        attributes = {
+            "k8s.pod": meta.key(self.pod),
+            "k8s.pod.uid": self.uid,
+            "k8s.pod.name": meta.name(self.pod),
+            "k8s.namespace.name": meta.namespace(self.pod),
+        }
+        if name == "syncPod":
+            attributes["k8s.pod.update_type"] = "create" if self._local.stage is PodStage.NEW else "sync"
+        with self._context.tracer.span(name, attributes):
+            return await self._sync(termination)
 
     async def _sync(self, termination: Termination | None) -> float:
         """Sync the pod once, and return the seconds until the next sync is due.

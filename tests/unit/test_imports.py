@@ -14,7 +14,7 @@ import pytest
 
 HEAVY = (
     *("aiohttp", "cryptography", "google", "hpack", "jsonpatch", "lightkube", "numpy"),
-    "yaml",
+    *("opentelemetry", "yaml"),
 )
 LOADS = {
     "argosy.etcd": ("cryptography", "google", "hpack"),  # pysyncobj imports cryptography

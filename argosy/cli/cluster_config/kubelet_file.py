@@ -34,12 +34,18 @@ def check_kubelet_settings(config: ClusterConfig, node: NodeConfig) -> None:
     flags = config.kubelet_flags(node)
     if not flags:
         return
+    from argosy.base.optional_dependencies import require_tracing_extra
+    from argosy.config_file.tracing import TracingSettings
     from argosy.daemon.flags import parse_partial
     from argosy.node_agent.config import Config
     from argosy.node_agent.resource_managers import policies
 
     size = [f"--node-cpus={node.cpus}", f"--node-memory-bytes={node.memory_bytes}"]
     try:
-        policies.build_machine_policies(Config(**parse_partial(Config, [*size, *flags])))
+        settings = Config(**parse_partial(Config, [*size, *flags]))
+        policies.build_machine_policies(settings)
+        if settings.tracing_endpoint:
+            TracingSettings(settings.tracing_endpoint, settings.tracing_sampling_rate_per_million)
+            require_tracing_extra()
     except ValueError as error:
         raise ValueError(f"settings of {node.name}: {error}") from None

@@ -14,7 +14,7 @@ import posixpath
 import ssl
 from collections import OrderedDict
 from dataclasses import dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 import orjson
@@ -26,6 +26,9 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.wire.http import DialError, HttpClient, HttpError, HttpTimeout, Request, Response, verifying_tls_context
 from argosy.wire.renewed_tls import ReloadingTlsContext
+
+if TYPE_CHECKING:
+    from argosy.daemon.tracing import Tracer
 
 MAX_RESPONSE_BYTES: Final = 8 << 20
 MAX_TLS_CONTEXTS: Final = 200
@@ -92,7 +95,10 @@ class TlsContextCache:
 class WebhookClient:
     """Posts JSON over HTTPS to webhooks, which are addressed by URL or by Service."""
 
-    def __init__(self, http: HttpClient, endpoints: ServiceResolver, clock: Clock) -> None:
+    def __init__(
+        self, http: HttpClient, endpoints: ServiceResolver, clock: Clock, tracer: Tracer | None = None
+    ) -> None:
+        self.tracer = tracer
         self._http = http
         self.endpoints = endpoints
         self._clock = clock
@@ -150,6 +156,8 @@ class WebhookClient:
             "Accept": "application/json, */*",
             "Content-Type": "application/json",
         }
+        if self.tracer is not None:
+            headers |= self.tracer.outgoing_headers()
         ends = self._clock.monotonic() + timeout_s
         reason = DEADLINE_EXCEEDED_MESSAGE
         for host, port in target.addresses:

@@ -83,6 +83,7 @@ class RestServer:
         self._routes = RouteCache(parts.resources)
         self._clock = host.clock
         self._rng = host.rng
+        self._tracer = parts.tracer
         self._audit = auditing.RequestAuditor(parts.auditor) if parts.auditor is not None else None
         self._http1 = connections.Http1Server(
             self.handle,
@@ -131,7 +132,8 @@ class RestServer:
     async def _respond(self, http: web.BaseRequest) -> http2.RestResponse:
         started = self._clock.monotonic()
         response: http2.RestResponse | None = None
-        auditing.assign_audit_id(http, self._rng)
+        audit_id = auditing.assign_audit_id(http, self._rng)
+        span = None
         record: AuditRecord | None = None
         try:
             if self._authentication.fetches_keys:
@@ -139,6 +141,13 @@ class RestServer:
             user = self._authenticate(http)
             seconds = self._clock.monotonic() - started
             self._pipeline.request_metrics.filter_latency.observe(seconds, "authentication")
+            if self._tracer is not None:
+                from argosy.control_plane.apiserver.access.tracing import RequestSpan
+
+                peer = http.remote or ""
+                span = RequestSpan(
+                    self._tracer, user, http.method, http.raw_path, http.headers, peer=peer, audit_id=audit_id
+                )
             if self._audit is not None and (record := self._audit.start_record(http, user)) is not None:
                 record.add_latency("authentication", seconds)
             user = self._impersonate(http, user, record)
@@ -164,6 +173,8 @@ class RestServer:
                 record.emit_panic(failure)
         finally:
             code = response.status if response is not None else 0
+            if span is not None:
+                span.end(code)
             self._metrics.observe_request(
                 http.method, code, self._clock.monotonic() - started, served=REACHED_PIPELINE_KEY in http
             )

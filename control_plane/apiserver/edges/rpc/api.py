@@ -80,8 +80,11 @@ _HTTP_VERBS: Final = {
     "Update": "PUT",
     "Patch": "PATCH",
     "Delete": "DELETE",
+    "Watch": "GET",
+    "Log": "GET",
+    "Exec": "POST",
 }
-"""The HTTP method of each call's REST equivalent, so that both are counted in the same metrics."""
+"""The HTTP method of each call's REST equivalent, so that both have the same metrics and spans."""
 
 MAX_WRITE_REQUEST_BYTES: Final = MAX_BODY_BYTES + (1 << 20)
 """The size limit for requests with an object. It is above the pipeline's limit, whose error is more helpful."""
@@ -117,6 +120,7 @@ class GrpcApi:
         on_https_port: bool = False,
     ) -> None:
         aggregation = parts.aggregation
+        self._parts = parts
         self._metrics = parts.metrics
         self._auditor = parts.auditor
         self._config = config
@@ -154,6 +158,10 @@ class GrpcApi:
             methods = GrpcAuditor(
                 self._auditor, self.callers.authenticate, context.host.rng, context.resources
             ).wrap_handlers(guarded, streams)
+        if self._parts.tracer is not None:
+            from argosy.control_plane.apiserver.edges.rpc.tracing import trace_methods
+
+            methods = trace_methods(methods, self._parts, self.callers, _HTTP_VERBS)
         methods = self.callers.with_key_fetching(methods)
         get_raw = METHOD_PREFIX + "GetRaw"
         # The REST server audits the raw requests that it serves.

@@ -33,7 +33,7 @@ from argosy.wire.rpc import Call
 ConnectToRest = Callable[[User | None, str], Awaitable[http1.Connection]]
 """Opens a connection to the REST server, given the user that it identifies, if any, and the client's address."""
 
-_FORWARDED_METADATA: Final = ("authorization", "user-agent", "audit-id")
+_FORWARDED_METADATA: Final = ("authorization", "user-agent", "audit-id", "traceparent", "tracestate", "baggage")
 _FRAMING_HEADERS: Final = ("connection", "content-length", "expect", "keep-alive", "te", "transfer-encoding")
 _TOKEN: Final = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 """Matches a method or a header name (RFC 9110, 5.6.2)."""

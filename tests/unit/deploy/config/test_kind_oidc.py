@@ -1,4 +1,4 @@
-"""Tests that kind files pass the OIDC flags to the API server."""
+"""Tests that kind files pass the OIDC and tracing flags to the API server."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ apiServer:
     oidc-required-claim: team=a
     oidc-ca-file: /etc/oidc/ca.crt
     authentication-config: /etc/oidc/auth.yaml
+    tracing-config-file: /etc/oidc/tracing.yaml
 """
 
 
@@ -27,4 +28,5 @@ def test_oidc_flags_are_passed_with_host_paths() -> None:
         "--oidc-required-claim=team=a",
         "--oidc-ca-file=/home/me/ca.crt",
         "--authentication-config=/home/me/auth.yaml",
+        "--tracing-config-file=/home/me/tracing.yaml",
     ]

@@ -154,7 +154,20 @@ class _WebhookPlugin(AdmissionPlugin):
         """Call a webhook and return its response if it allows the request. Otherwise raise WebhookDeniedError or
         WebhookCallError.
         """
-        response = await self._call(hook, body)
+        if (tracer := self._client.tracer) is None:
+            response = await self._call(hook, body)
+        else:
+            served = attributes.request.resource
+            details = {
+                "configuration": hook.configuration_name,
+                "webhook": hook.name,
+                "resource": f"{served.group}/{served.version}, Resource={served.plural}",
+                "subresource": attributes.request.subresource,
+                "operation": attributes.operation.value,
+                "UID": body["request"]["uid"],
+            }
+            with tracer.span(f"Call {'mutating' if self.mutating else 'validating'} webhook", details):
+                response = await self._call(hook, body)
         for key, value in response.audit_annotations.items():
             attributes.add_audit_annotation(f"{hook.name}/{key}", value)
         for text in response.warnings:
