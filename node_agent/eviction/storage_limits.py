@@ -11,12 +11,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from argosy import logs
-from argosy.node_agent.node.pressure import is_critical
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.status.pod_status import PodFailure
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
-from argosy.node_agent.pod_spec.resources import pod_total_nano, resource_quantity
+from argosy.node_agent.pod_spec.resources import is_critical, pod_total_nano, resource_quantity
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject

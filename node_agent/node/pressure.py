@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.node_agent.node.node_status import NodePressure, SignalLevel
-from argosy.node_agent.pod_spec.resources import SYSTEM_CRITICAL_PRIORITY
+from argosy.node_agent.pod_spec.resources import is_critical
 from argosy.objects import durations, meta, quantity
 from argosy.objects.pod_qos import BEST_EFFORT, qos_class
 from argosy.objects.types import JsonObject
@@ -104,13 +104,6 @@ def pressure_conditions(met_thresholds: Iterable[Threshold]) -> NodePressure:
     return NodePressure(
         memory=MEMORY_SIGNAL in signals, disk=bool(signals & set(DISK_SIGNALS)), pids=PID_SIGNAL in signals
     )
-
-
-def is_critical(pod: JsonObject) -> bool:
-    """Return whether the pod is static, a mirror or of system-critical priority, and so exempt from eviction."""
-    if meta.is_static(pod) or meta.is_mirror(pod):
-        return True
-    return int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
 
 
 def rejection_message(pod: JsonObject, pressure: NodePressure) -> str:

@@ -20,7 +20,7 @@ from argosy.node_agent.pod.status.pod_status import PodFailure
 from argosy.node_agent.pod.status.status_patch import is_own_status_update
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec import security, swap
-from argosy.node_agent.pod_spec.resources import find_insufficient_resource
+from argosy.node_agent.pod_spec.resources import find_insufficient_resource, is_critical
 from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
 from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.runtime.shield import finish_despite_cancel
@@ -103,7 +103,7 @@ class PodManager:
         if node is not None and not admission.matches_node_affinity(pod, node):
             # The scheduler may have seen a new label before this kubelet has.
             node = await self._registration.fetch_node()
-        if pressure.is_critical(pod):
+        if is_critical(pod):
             await self._make_room(pod, node)
         refused = await self._context.assignments.assign(pod)
         if refused is None and (refused := self._check_admission(pod, node, self._others(pod))):

@@ -10,8 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from argosy.node_agent.node.pressure import is_critical
-from argosy.node_agent.pod_spec.resources import is_cluster_wide, pod_total_nano, resource_names
+from argosy.node_agent.pod_spec.resources import is_cluster_wide, is_critical, pod_total_nano, resource_names
 from argosy.objects import meta, quantity
 from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED, qos_class
 from argosy.objects.types import JsonObject

@@ -92,6 +92,13 @@ def cpu_quota_us(milli: int, period_us: int = CFS_PERIOD_US) -> int:
     return max(MIN_QUOTA_US, milli * period_us // 1000) if milli > 0 else 0
 
 
+def is_critical(pod: JsonObject) -> bool:
+    """Return whether the pod is static, a mirror or of system-critical priority, and so exempt from eviction."""
+    if meta.is_static(pod) or meta.is_mirror(pod):
+        return True
+    return int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
+
+
 def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> int:
     """Return the container's oom_score_adj.
     Containers with larger memory requests are killed later, and sidecars no sooner than the main containers.

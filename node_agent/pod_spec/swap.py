@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.node_agent.node.pressure import is_critical
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
-from argosy.node_agent.pod_spec.resources import resource_quantity
+from argosy.node_agent.pod_spec.resources import is_critical, resource_quantity
 from argosy.objects.pod_qos import BURSTABLE, qos_class
 from argosy.objects.types import JsonObject
 
