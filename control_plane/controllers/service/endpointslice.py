@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import partial
 
+from argosy.base.component_pods import is_component_pod
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
@@ -156,7 +157,7 @@ class EndpointSliceController(Controller):
                 ports = service_pods.resolve_ports(service, pod)
                 name = meta.spec(pod).get("nodeName", "")
                 node = self._nodes.get(name)
-                if name and node is None and not publish_unready:
+                if name and node is None and not publish_unready and not is_component_pod(pod):
                     continue
                 zone = meta.labels(node).get(topology.ZONE_LABEL, "") if node is not None else ""
                 wanted.setdefault(ports, {})[meta.uid(pod)] = build_endpoint(service, pod, address, zone)

@@ -57,6 +57,10 @@ def test_changes_without_effect_say_so(cluster: Cluster) -> None:
     for line in ("scale deploy/coredns --replicas=0", "delete ds/kube-proxy", "delete pod -l component=etcd"):
         done = cluster.kubectl_result(*SYSTEM, *line.split(), "--dry-run=server", check=True)
         assert "Warning: this has no effect" in done.stderr, line
+    done = cluster.kubectl_result(
+        *SYSTEM, "set", "image", "deploy/coredns", "*=other", "--dry-run=server", check=True
+    )
+    assert "Warning: this image will run in ordinary pods" in done.stderr
 
 
 def test_port_forward_reaches_the_process(cluster: Cluster) -> None:

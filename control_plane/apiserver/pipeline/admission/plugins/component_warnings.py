@@ -36,6 +36,8 @@ def describe_no_effect(kind: str, old: JsonObject, new: JsonObject | None) -> st
         is_void = meta.spec(new) != meta.spec(old) if new else not component_pods.restarts_when_deleted(old)
         return f"this has no effect: {meta.name(old)} {component_pods.describe_process(old)}" if is_void else ""
     if component_pods.is_component_workload(kind, old) and (new is None or _settings(new) != _settings(old)):
+        if new is not None and not component_pods.is_component_workload(kind, new):
+            return f"this image will run in ordinary pods, beside the built-in {meta.name(old)}, which keeps running"
         return (
             f"this has no effect on the built-in {meta.name(old)}, which is a process of Argosy and keeps running as "
             "it is; `argosy chaos` can kill or pause it"

@@ -1,5 +1,6 @@
 """Tests for which pods appear in a Service's EndpointSlices."""
 
+from argosy.base import component_pods
 from argosy.control_plane.controllers.service import endpointslice
 from argosy.objects.types import JsonObject
 from tests.scene import scene
@@ -17,6 +18,18 @@ async def test_pods_on_an_unknown_node_are_omitted_until_the_node_exists(world: 
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1"}})
     await world.settle()
     assert endpoint_conditions(world) == {"10.244.0.1": (True, True, False)}
+
+
+@scene(run)
+async def test_a_component_pod_is_an_endpoint_although_it_has_no_node(world: World) -> None:
+    world.start_controllers("endpointslice-controller")
+    selecting, pod = service(), web_pod(world, "a", "10.77.2.1")
+    selecting["metadata"]["namespace"] = pod["metadata"]["namespace"] = component_pods.NAMESPACE
+    pod["spec"]["nodeName"] = component_pods.NODE_NAME
+    world.api.put("services", selecting)
+    world.api.put("pods", pod)
+    await world.settle()
+    assert endpoint_conditions(world) == {"10.77.2.1": (True, True, False)}
 
 
 def test_traffic_distribution_sets_zone_and_node_hints() -> None:
