@@ -27,6 +27,8 @@ INPUTS_WITHOUT_EFFECT = {
 """The inputs of helm/kind-action that are accepted with a note."""
 KIND_RELEASE = re.compile(r"v?0\.[1-9]\d\.\d+", re.ASCII)
 """Matches the values of `version` that name kind. Any other is an alias of `argosy_version`."""
+NOT_OBEYED = re.compile(r"Note: (.*(?:whatever image|ignored).*)")
+"""Matches the notes of `argosy up` which mean that the job may not test what its workflow says."""
 DEFAULT_REGISTRY_NAME = "kind-registry"
 HOSTS_FILE = Path(os.environ.get("ARGOSY_HOSTS_FILE", "/etc/hosts"))
 """Tests name a file of their own."""
@@ -78,6 +80,17 @@ def run(*line: str | Path, problem: str) -> None:
     sys.stdout.flush()
     if subprocess.run(line, check=False).returncode:
         raise StepError(problem)
+
+
+def start_cluster(*line: str | Path) -> None:
+    """Run `argosy up`, and show the settings that it did not obey in the job's summary. Raises StepError."""
+    sys.stdout.flush()
+    with subprocess.Popen(line, stdout=subprocess.PIPE, encoding="utf-8", errors="replace") as process:
+        for text in process.stdout or ():
+            note = NOT_OBEYED.match(text)
+            print(f"::warning::{escape_command_data(note[1])}" if note else text.rstrip("\n"), flush=True)
+    if process.returncode:
+        raise StepError("the cluster did not start")
 
 
 def up_flags() -> list[str]:
@@ -276,7 +289,7 @@ def main() -> None:
     if name in there.stdout.splitlines():
         raise StepError(f"cluster {name!r} already exists, and this job would remove it: choose another cluster_name")
     append_to_runner_file("GITHUB_STATE", "started=true")
-    run(argosy, "up", *cluster_flags(), *flags, problem="the cluster did not start")
+    start_cluster(argosy, "up", *cluster_flags(), *flags)
     context = name if name == "argosy" else f"argosy-{name}"
     export = (argosy.with_name("kind"), "export", "kubeconfig", "--adopt")
     if has_kind and run_unless_too_old(*export, *cluster_flags(), problem="kind's context cannot be added"):

@@ -87,7 +87,9 @@ def _create_cluster(given: Namespace) -> None:
         marker = _marker(name)
         _log(given, f'Creating cluster "{name}" ...')
         try:
-            _run_argosy(given, "up", f"--name={name}", *flags)
+            hidden = _run_argosy(given, "up", f"--name={name}", *flags).decode(errors="replace")
+            # Even a quiet run must say if the cluster differs from the one that was requested.
+            sys.stderr.writelines(line for line in hidden.splitlines(keepends=True) if line.startswith("Note: "))
         except UserError:
             # A marker that exists already belongs to a concurrent command, which created the cluster first.
             if not given.retain and not marker.exists():

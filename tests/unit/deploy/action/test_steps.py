@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.action import steps
+from argosy.deploy.config import node_image
 from tests.action_runner import ACTION, Job
 
 NOTING = """#!{python} -IS
@@ -159,3 +160,13 @@ def test_kubectl_is_installed_only_with_its_checksum(tmp_path: Path, monkeypatch
     (release / "kubectl.sha256").write_text(hashlib.sha256(b"program").hexdigest())
     steps.install_kubectl("v1.36.0", tmp_path)
     assert ((tmp_path / "kubectl").read_bytes(), os.access(tmp_path / "kubectl", os.X_OK)) == (b"program", True)
+
+
+def test_a_setting_that_was_not_obeyed_becomes_an_annotation(capsys: pytest.CaptureFixture[str]) -> None:
+    note = node_image.describe_mismatch("kindest/node:v1.32.0", "1.36")
+    lines = ["ready", f"Note: {note}", "Note: Gate is ignored: 100%", "Note: host port 1 forwards to port 2"]
+    steps.start_cluster("printf", "%s\\n", *lines)
+    warnings = [f"::warning::{note}", "::warning::Gate is ignored: 100%25"]
+    assert capsys.readouterr().out.splitlines() == [lines[0], *warnings, lines[3]]
+    with pytest.raises(steps.StepError, match="did not start"):
+        steps.start_cluster("false")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -71,3 +72,10 @@ def test_a_kind_context_is_removed_only_with_its_own_cluster(tmp_path: Path, aut
     file.write_bytes(yaml_io.dump({"clusters": clusters}))
     kubeconfig.remove_cluster_entries(str(file), "a")
     assert [item["name"] for item in yaml_io.load_kubeconfig(file.read_bytes())["clusters"]] == left
+
+
+def test_quiet_hides_progress_but_not_notes(capsys: pytest.CaptureFixture[str]) -> None:
+    done = subprocess.CompletedProcess([], 0, b"3 nodes are Ready\nNote: this is Kubernetes 1.36.\n")
+    with mock.patch("subprocess.run", return_value=done), mock.patch.object(kind_program, "_export_kubeconfig"):
+        assert kind_program.main(["create", "cluster", "-q", "--name=absent"]) == 0
+    assert tuple(capsys.readouterr()) == ("", "Note: this is Kubernetes 1.36.\n")
