@@ -284,6 +284,7 @@ CHANGES: Final = {
     "ExternalIPsDeprecation": "1.36",
     "HPAAPIVersionValidation": "1.34",
     "InitContainerResizePolicyValidation": "1.36",
+    "KindUsesKubeadmV1beta4": "1.36",
     "MemoryLimitDecrease": "1.34",
     "PodResizeAdmission": "1.36",
     "PreferCloseDeprecation": "1.35",

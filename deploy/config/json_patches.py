@@ -16,8 +16,8 @@ from argosy.config_file.schema import Field, ListType, RecordType, StringType, V
 SCHEMA: Final = ListType(
     RecordType(
         (
-            Field("group", StringType(), "Ignored."),
-            Field("version", StringType(), "Ignored."),
+            Field("group", StringType(), "API group to patch."),
+            Field("version", StringType(), "API version to patch."),
             Field("kind", StringType(), "Kind to patch.", required=True),
             Field("patch", StringType(), "`add` and `replace` operations.", required=True),
         )
@@ -42,9 +42,12 @@ def to_merge_patches(
         if not isinstance(operations, list) or not all(map(_is_operation, operations)):
             report.add_error(here, "expected a list of operations, each with op, path (starting with /) and value")
             continue
+        target = {"kind": patch["kind"]}
+        if patch.get("group") and patch.get("version"):
+            target["apiVersion"] = f"{patch['group']}/{patch['version']}"
         for operation in operations:
             try:
-                yield here, json.dumps({**_to_fields(operation), "kind": patch["kind"]}, ensure_ascii=False)
+                yield here, json.dumps(_to_fields(operation) | target, ensure_ascii=False)
             except ValueError as error:
                 report.add_unsupported(here, f"{operation['op']} {operation['path']}: {error}")
 

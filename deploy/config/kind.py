@@ -24,7 +24,7 @@ from argosy.config_file.schema import (
 )
 from argosy.deploy.config import checks, containerd_patches, features, json_patches, kind_scalars, node_image
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
-from argosy.deploy.config.kubeadm import KubeadmPatchReader
+from argosy.deploy.config.kubeadm import KubeadmPatchReader, select_api_versions
 from argosy.deploy.config.kubelet import NodePatch
 from argosy.deploy.spec.cluster import PROXY_MODES, Mount, check_node_name
 from argosy.deploy.spec.layout import DEFAULT_CLUSTER_NAME, check_cluster_name
@@ -141,6 +141,10 @@ def default_settings(name: str = "") -> FileSettings:
     return read_settings(Document("--like-kind", {"kind": "Cluster", "apiVersion": API_VERSION}), name)
 
 
+_Patches = list[tuple[FieldPath, str]]
+"""The location and text of each kubeadm patch."""
+
+
 class _Reader:
     """Converts a validated kind document to FileSettings."""
 
@@ -160,15 +164,14 @@ class _Reader:
             report.add_error(("nodes",), "at least one node must have the role control-plane")
             return FileSettings()
         first = self._roles.index(CONTROL_PLANE_ROLE)
-        patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]))
         everywhere = self._patch_texts((), data)
         own = [self._patch_texts(("nodes", number), node) for number, node in enumerate(self._nodes)]
-        for path, text in [*everywhere, *(item for each in own for item in each)]:
+        every_patch = [*everywhere, *(item for each in own for item in each)]
+        api_versions = select_api_versions((text for _, text in every_patch), self._version)
+        patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]), api_versions)
+        for path, text in every_patch:
             patches.apply(path, text, None, is_first=False)
-        nodes = [
-            self._node(number, patches, [*everywhere, *own[number]], is_first=number == first)
-            for number in range(len(self._nodes))
-        ]
+        nodes = [self._node(number, patches, everywhere, own) for number in range(len(self._nodes))]
         features.check_runtime_config(
             report, self._lists("runtimeConfig") + patches.cluster.runtime_config, self._version
         )
@@ -197,7 +200,7 @@ class _Reader:
         if networking.get("apiServerPort", 0) > 0:
             flags["port"] = networking["apiServerPort"]
         flags["ip_family"] = networking.get("ipFamily")
-        flags["proxy_mode"] = self._proxy_mode(networking.get("kubeProxyMode", ""))
+        flags["proxy_mode"] = self._proxy_mode(patches.cluster.proxy_mode_path, networking.get("kubeProxyMode", ""))
         if networking.get("disableDefaultCNI"):
             flags["cni"] = "none"
         cluster = {
@@ -219,17 +222,17 @@ class _Reader:
             storage_class=STORAGE_CLASS,
         )
 
-    def _proxy_mode(self, mode: str) -> str:
+    def _proxy_mode(self, path: FieldPath, mode: str) -> str:
         """Return the mode, or report it as unsupported on this machine, so that `--skip-unsupported` applies."""
         if mode == "ipvs":
             from argosy.deploy.linux import ipvs_support
 
             if problem := ipvs_support.find_problem():
-                self._found.add_unsupported(("networking", "kubeProxyMode"), problem)
+                self._found.add_unsupported(path, problem)
                 return ""
         return mode
 
-    def _patch_texts(self, path: FieldPath, owner: dict[str, Any]) -> list[tuple[FieldPath, str]]:
+    def _patch_texts(self, path: FieldPath, owner: dict[str, Any]) -> _Patches:
         """Return the kubeadm patches of the cluster or of a node, in the order in which kind applies them."""
         merge, json = "kubeadmConfigPatches", "kubeadmConfigPatchesJSON6902"
         return [
@@ -238,12 +241,17 @@ class _Reader:
         ]
 
     def _node(
-        self, number: int, patches: KubeadmPatchReader, texts: list[tuple[FieldPath, str]], *, is_first: bool
+        self, number: int, patches: KubeadmPatchReader, everywhere: _Patches, own: Sequence[_Patches]
     ) -> NodeSettings:
         node, role = self._nodes[number], self._roles[number]
         patch = NodePatch()
-        for path, text in texts:
-            patches.apply(path, text, patch, is_first=is_first)
+        first = self._roles.index(CONTROL_PLANE_ROLE)
+        for path, text in everywhere:
+            patches.apply(path, text, patch, is_first=number == first)
+        for path, text in own[first] if number != first else ():
+            patches.inherit(path, text, patch)
+        for path, text in own[number]:
+            patches.apply(path, text, patch, is_first=number == first)
         patches.cluster.feature_gates += patch.feature_gates
         if "image" in node:
             self._image(("nodes", number, "image"), node["image"])

@@ -6,14 +6,16 @@ that only tunes upstream's programs produces a warning that it has no effect.
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
 
+from argosy import versions
 from argosy.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents
 from argosy.config_file.schema import ValidationReport
 from argosy.deploy.config import checks, features, kubelet
@@ -23,6 +25,7 @@ from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
 from argosy.objects.durations import parse_nonnegative_go_duration
 from argosy.pod_network import ipvs
 
+API_GROUP: Final = "kubeadm.k8s.io"
 PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
 _PROGRAMS: Final = {"apiServer": "API server", "controllerManager": "controller manager", "scheduler": "scheduler"}
 _TUNING: Final = {
@@ -70,6 +73,8 @@ class ClusterPatch:
     flags: dict[str, list[str]] = field(default_factory=dict)
     """Extra flags by process, as `argosy up --flag` takes them."""
     networking: dict[str, str] = field(default_factory=dict)
+    proxy_mode_path: FieldPath = ("networking", "kubeProxyMode")
+    """Where the file sets kube-proxy's mode."""
     api_names: list[str] = field(default_factory=list)
     audit_policy: str = ""
     scheduler_config: str = ""
@@ -77,15 +82,32 @@ class ClusterPatch:
     runtime_config: list[features.SettingList] = field(default_factory=list)
 
 
+def select_api_versions(texts: Iterable[str], kubernetes_version: str) -> dict[str, str]:
+    """Return the kubeadm API version whose patches apply, by kind.
+
+    kind applies only those for the version that it generates. A file without any gets its newest earlier ones,
+    because it was written for an earlier kind, whose default node image was older too.
+    """
+    is_new = versions.FeatureSet(kubernetes_version).enabled["KindUsesKubeadmV1beta4"]
+    generated = f"{API_GROUP}/{'v1beta4' if is_new else 'v1beta3'}"
+    found = []
+    for text in texts:
+        with contextlib.suppress(ConfigFileError):  # It is reported when the patch is applied.
+            bodies = [document.data for document in _documents(text) if isinstance(document.data, dict)]
+            found += [(str(body.get("kind")), str(body.get("apiVersion"))) for body in bodies]
+    return {kind: version for kind, version in sorted(found) if API_GROUP < version <= generated}
+
+
 class KubeadmPatchReader:
     """Translates the kubeadm patches of one kind configuration file into settings, adding problems to a validation
     report.
     """
 
-    def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...]) -> None:
+    def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...], api_versions: Mapping[str, str]) -> None:
         """Create a reader. `mounts` are those of the first control-plane node, to resolve file paths in flags."""
         self._found = report
         self._mounts = list(mounts)
+        self._api_versions = api_versions
         self.cluster = ClusterPatch()
 
     def apply(self, path: FieldPath, text: str, node: NodePatch | None, *, is_first: bool) -> None:
@@ -107,6 +129,12 @@ class KubeadmPatchReader:
             elif kind == "KubeletConfiguration":
                 kubelet.apply_fields(self._found, inner, body, node)
 
+    def inherit(self, path: FieldPath, text: str, node: NodePatch) -> None:
+        """Apply the KubeletConfiguration in a patch of the first control-plane node to another, as kubeadm does."""
+        for kind, body in self._read(path, text):
+            if kind == "KubeletConfiguration":
+                kubelet.apply_fields(self._found, (*path, kind), body, node)
+
     def _read(self, path: FieldPath, text: str) -> Iterator[tuple[str, dict[str, Any]]]:
         try:
             report = _documents(text)
@@ -121,6 +149,12 @@ class KubeadmPatchReader:
             known = ("ClusterConfiguration", "InitConfiguration", "JoinConfiguration", "KubeletConfiguration")
             if body["kind"] not in (*known, "KubeProxyConfiguration"):
                 self._found.add_error(path, f"unknown kubeadm kind {body['kind']}")
+                continue
+            version = str(body.get("apiVersion"))
+            if version.startswith(API_GROUP) and version != self._api_versions.get(body["kind"]):
+                self._found.add_note(
+                    path, f"{body['kind']} is ignored: kind uses {version} for other Kubernetes versions"
+                )
                 continue
             yield body["kind"], {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}
 
@@ -268,6 +302,7 @@ class KubeadmPatchReader:
         for key, value in body.items():
             if key == "mode" and value in PROXY_MODES:
                 self.cluster.networking["kubeProxyMode"] = value
+                self.cluster.proxy_mode_path = (*path, key)
             elif key == "nodePortAddresses" and isinstance(value, list):
                 self._set_proxy_flag("--nodeport-addresses", ",".join(map(str, value)))
             elif key == "ipvs" and isinstance(value, dict):

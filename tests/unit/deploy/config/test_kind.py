@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import tomllib
 from pathlib import Path
 from textwrap import dedent
@@ -389,3 +390,43 @@ def test_a_directory_of_static_pod_patches_is_accepted_only_if_empty(tmp_path: P
     (tmp_path / "etcd.yaml").touch()
     with pytest.raises(ConfigFileError, match="patches"):
         read(text)
+
+
+def test_the_first_nodes_kubelet_configuration_applies_to_all_nodes() -> None:
+    wanted = read(
+        """
+        nodes:
+        - role: worker
+        - kubeadmConfigPatches:
+          - "{kind: KubeletConfiguration, maxPods: 33}"
+          - "{kind: JoinConfiguration, nodeRegistration: {kubeletExtraArgs: {pod-max-pids: '9'}}}"
+        - {role: worker, kubeadmConfigPatches: ["{kind: KubeletConfiguration, maxPods: 44}"]}
+        """
+    )
+    assert [node.kubelet_flags[-1:] for node in wanted.nodes] == [(f"--max-pods={n}",) for n in (33, 33, 44)]
+
+
+@pytest.mark.parametrize("is_json", [False, True])
+@pytest.mark.parametrize(
+    ("kubernetes", "given", "applied"),
+    [("1.35", "34", "3"), ("1.36", "43", "4"), ("1.35", "4", ""), ("1.36", "3", "3")],
+)
+def test_a_patch_for_another_kubeadm_version_is_ignored(kubernetes, given, applied, is_json) -> None:
+    def patch(number: str) -> object:
+        group, version, kind = "kubeadm.k8s.io", f"v1beta{number}", "InitConfiguration"
+        value = {"kubeletExtraArgs": {"node-labels": f"{number}=a"}}
+        if is_json:
+            operation = {"op": "add", "path": "/nodeRegistration", "value": value}
+            return {"group": group, "version": version, "kind": kind, "patch": json.dumps([operation])}
+        return json.dumps({"apiVersion": f"{group}/{version}", "kind": kind, "nodeRegistration": value})
+
+    field = "kubeadmConfigPatchesJSON6902" if is_json else "kubeadmConfigPatches"
+    wanted = read(f"nodes: [{{image: 'kindest/node:v{kubernetes}.0'}}]\n{field}: {json.dumps([*map(patch, given)])}")
+    assert "".join(filter(str.isdecimal, labels(wanted)[0])) == applied
+    assert sum("is ignored" in note for note in wanted.notes) == len(given) - len(applied)
+
+
+def test_an_unavailable_proxy_mode_is_reported_at_its_patch(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("argosy.deploy.linux.ipvs_support.find_problem", lambda: "no IPVS")
+    with pytest.raises(ConfigFileError, match=r"KubeProxyConfiguration\.mode: no IPVS"):
+        read("kubeadmConfigPatches: ['{kind: KubeProxyConfiguration, mode: ipvs}']")

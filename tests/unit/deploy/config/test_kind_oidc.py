@@ -21,7 +21,7 @@ apiServer:
 
 def test_oidc_flags_are_passed_with_host_paths() -> None:
     report = ValidationReport(parse_documents("kind.yaml", PATCH)[0])
-    reader = KubeadmPatchReader(report, (Mount("/home/me", "/etc/oidc"),))
+    reader = KubeadmPatchReader(report, (Mount("/home/me", "/etc/oidc"),), {})
     reader.apply((), PATCH, None, is_first=True)
     assert reader.cluster.flags["apiserver"] == [
         "--oidc-client-id=kube",
