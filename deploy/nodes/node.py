@@ -181,7 +181,7 @@ def _kubelet_flags(
 
 def _may_swap(config: ClusterConfig, node: NodeConfig) -> bool:
     """Return whether the kubelet's last `--swap-behavior` flag lets containers swap."""
-    flags = " ".join((*node.flags, *config.flags.get("agent", ())))
+    flags = " ".join(config.kubelet_flags(node))
     return re.findall(r"--swap-behavior[ =](\w+)", flags)[-1:] == ["LimitedSwap"]
 
 
