@@ -107,6 +107,8 @@ def merge_apply_configuration(
         preserved_metadata=request.resource.kind.status_readonly_metadata,
     )
     result = compiled.check(new)
+    if result.embedded_errors:  # Upstream does not decode them for an apply, so its validation finds these.
+        raise errors.invalid(compiled.group, compiled.kind, request.name, result.embedded_errors)
     if result.errors:
         raise conversion_error(applied, compiled, result.errors[0].message)
     return new

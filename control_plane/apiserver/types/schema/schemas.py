@@ -29,6 +29,8 @@ class CheckResult:
     """Errors for undecodable values, with the JSON path in `field` and the decoder's text in `message`."""
     unknown_fields: list[str] = field(default_factory=list)
     """Messages such as `unknown field "spec.foo"`, in the order of the object's fields."""
+    embedded_errors: list[FieldError] = field(default_factory=list)
+    """Those of `errors` that are in a custom resource's embedded resources, as validation would report them."""
 
 
 _RESET: Final = {"v1.CertificateSigningRequest": ("spec", "status")}

@@ -13,6 +13,7 @@ from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, Com
 from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, type_graph
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
 from argosy.kinds.kind import Kind
+from argosy.objects.errors import CauseType, FieldError
 from argosy.objects.types import JsonObject
 
 OBJECT_META_DEFINITION: Final = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
@@ -38,7 +39,10 @@ class CustomResourceSchema(CompiledSchema):
         result = super().check(obj)
         result.unknown_fields += [f'unknown field "{path}"' for path in prune_and_default.prune(obj, self.node)]
         if self.node.has_embedded:
-            result.errors += embedded.find_decode_errors(obj, self.node, self._metadata)
+            result.embedded_errors = embedded.find_decode_errors(obj, self.node, self._metadata)
+            result.errors += [
+                FieldError(CauseType.TYPE_INVALID, one.field, str(one)) for one in result.embedded_errors
+            ]
         return result
 
 

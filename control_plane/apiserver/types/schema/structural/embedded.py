@@ -14,7 +14,7 @@ from argosy.control_plane.apiserver.types.schema.checks import MAX_UNKNOWN_FIELD
 from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_PATH_CHARS, SchemaNode, child_path
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, names
-from argosy.objects.errors import CauseType, FieldError
+from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
 METADATA_FIELDS: Final = frozenset(
@@ -86,18 +86,18 @@ def find_decode_errors(obj: JsonObject, root: SchemaNode, check: CheckFunction) 
             break
         for name in ("apiVersion", "kind"):
             if not isinstance(resource.get(name, ""), str):
-                found.append(_undecodable(f"{path}.{name}", resource[name], "must be a string"))
+                found.append(errors.invalid_value(f"{path}.{name}", resource[name], "must be a string"))
         given = resource.get("metadata")
         if given is None:
             if "metadata" in resource:
                 resource["metadata"] = {}
         elif not isinstance(given, dict):
             detail = f"json: cannot unmarshal {json_type_name(given)} into Go value of type v1.ObjectMeta"
-            found.append(_undecodable(f"{path}.metadata", given, detail))
+            found.append(errors.invalid_value(f"{path}.metadata", given, detail))
         else:
             for finding in check(given) or ():
                 if finding.message or finding.go_type:
-                    found.append(_undecodable(f"{path}.metadata", given, decoder_message(finding)))
+                    found.append(errors.invalid_value(f"{path}.metadata", given, decoder_message(finding)))
                     break
     return found
 
@@ -105,10 +105,6 @@ def find_decode_errors(obj: JsonObject, root: SchemaNode, check: CheckFunction) 
 def json_type_name(value: object) -> str:
     """Return the name that Go's decoder uses for the type of a non-object JSON value."""
     return {str: "string", bool: "bool", list: "array"}.get(type(value), "number")
-
-
-def _undecodable(path: str, value: object, detail: str) -> FieldError:
-    return FieldError(CauseType.TYPE_INVALID, path, str(errors.invalid_value(path, value, detail)))
 
 
 def validate(obj: JsonObject, root: SchemaNode, old: JsonObject | None = None) -> list[FieldError]:

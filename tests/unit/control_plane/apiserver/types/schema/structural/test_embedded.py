@@ -93,3 +93,6 @@ async def test_embedded_metadata_is_decoded_like_top_level_metadata(api) -> None
         assert detail in error.message
     error = await assert_rejected(tabs.create({**one, "spec": {"one": {"kind": "Pod"}}}), 422)
     assert error.message.endswith("is invalid: spec.one.apiVersion: Required value")
+    applied = {**one, "spec": {"one": {**GOOD, "apiVersion": None}}}
+    error = await assert_rejected(tabs.apply(applied, field_manager="test", force=True), 422)
+    assert error.message.endswith("is invalid: spec.one.apiVersion: Invalid value: null: must be a string")
