@@ -101,7 +101,8 @@ def serve(relay: Relay, files: RelayFiles, clock: Clock) -> None:
     due_s = math.inf
     while (now_s := clock.monotonic()) < relay.end_s:
         wait_s = max(0.0, min(due_s - now_s, relay.end_s - now_s, MAX_SLEEP_S))
-        ready, _, _ = select.select([signals, *relay.descriptors()], [], [], wait_s)
+        # poll would round the wait up to a millisecond, and this process has only a few descriptors.
+        ready, _, _ = select.select([signals, *relay.descriptors()], [], [], wait_s)  # noqa: TID251
         if signals in ready:
             if signal.SIGTERM in os.read(signals, 1024):
                 return

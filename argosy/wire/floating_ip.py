@@ -7,10 +7,11 @@ neighbor discovery (RFC 4861).
 from __future__ import annotations
 
 import contextlib
-import select
 import socket
 from collections.abc import Iterable, Iterator
 from typing import Final
+
+from argosy.base.descriptors import wait_readable
 
 FLOATING_PREFIX: Final = "floating:"
 """Marks a listen address as floating: `floating:HOST:PORT`."""
@@ -74,7 +75,7 @@ def is_address_in_use(device: str, address: str) -> bool:
         for _ in range(PROBE_COUNT):
             sock.send(_arp_request(mac, "0.0.0.0", address))  # noqa: S104  # a probe has no sender
             for _ in range(_MAX_FRAMES):
-                if not select.select([sock], [], [], PROBE_TIMEOUT_S)[0]:
+                if not wait_readable(sock, timeout_s=PROBE_TIMEOUT_S):
                     break
                 if sock.recv(64)[_SENDER] == socket.inet_aton(address):
                     return True
@@ -97,7 +98,7 @@ def _is_advertised(device: str, mac: bytes, address: str) -> bool:
         for _ in range(PROBE_COUNT):
             sock.sendto(solicitation, (group, 0, 0, socket.if_nametoindex(device)))
             for _ in range(_MAX_FRAMES):
-                if not select.select([sock], [], [], PROBE_TIMEOUT_S)[0]:
+                if not wait_readable(sock, timeout_s=PROBE_TIMEOUT_S):
                     break
                 reply = sock.recv(64)
                 if reply[0] == _ADVERTISEMENT and reply[_TARGET] == target:

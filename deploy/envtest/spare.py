@@ -11,7 +11,6 @@ import contextlib
 import importlib
 import json
 import os
-import select
 import signal
 import socket
 import sys
@@ -20,6 +19,7 @@ from collections.abc import Sequence
 from typing import Final, TypedDict
 
 from argosy.base import lazy_dataclasses
+from argosy.base.descriptors import wait_readable
 from argosy.daemon import fast_imports
 
 STANDBY_MODULE: Final = "argosy.deploy.envtest.spare"
@@ -76,7 +76,7 @@ def wait_for_launcher(
     Return (its connection, its arguments and environment, its output file descriptors), or None if etcd exits first.
     """
     while True:
-        if etcd_pipe in select.select([listening.fileno(), etcd_pipe], [], [])[0]:
+        if etcd_pipe in wait_readable(listening.fileno(), etcd_pipe):
             return None
         connection, _ = listening.accept()
         owner = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, UCRED_SIZE_BYTES)[4:8]

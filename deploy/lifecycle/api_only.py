@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import contextlib
 import os
-import select
 import socket
 import subprocess
 import sys
 from typing import Final
 
+from argosy.base.descriptors import wait_readable
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.lifecycle import cleanup, control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import transitions
@@ -90,9 +90,8 @@ class PendingControlPlane:
             self._is_released = True
             with contextlib.suppress(BrokenPipeError):
                 socket.send_fds(self._link, [b"go"], [self._listener.fileno()])
-            if not select.select([self._link], [], [], time_limits.step_timeout_s(READY_TIMEOUT_S))[
-                0
-            ] or not self._link.recv(len(READY_MESSAGE)):
+            timeout_s = time_limits.step_timeout_s(READY_TIMEOUT_S)
+            if not wait_readable(self._link, timeout_s=timeout_s) or not self._link.recv(len(READY_MESSAGE)):
                 self._kill()
                 errors = self._layout.error_log_file(PROCESS_NAME)
                 path = errors if os.path.getsize(errors) else self._layout.log_file(PROCESS_NAME)

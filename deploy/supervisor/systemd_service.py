@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import select
 import signal
 import socket
 import subprocess
@@ -18,6 +17,7 @@ import sys
 from typing import Final
 
 from argosy.base import syscalls
+from argosy.base.descriptors import wait_readable
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux import cgroup_moves, children
@@ -81,7 +81,7 @@ class SystemdService:
 
     def _wait_for_exit(self, pidfd: int, timeout_s: float | None = None) -> bool:
         """Return whether a process exited in time. Raises _StopRequested."""
-        ready = select.select([pidfd, self._stop_fd], [], [], timeout_s)[0]
+        ready = wait_readable(pidfd, self._stop_fd, timeout_s=timeout_s)
         if self._stop_fd in ready:
             raise _StopRequested
         return bool(ready)
@@ -128,7 +128,7 @@ class SystemdService:
         supervisor = children.adopt_process(self._supervisor_pid())
         if supervisor is not None:
             supervisor.send_signal(signal.SIGTERM)
-            select.select([supervisor.pidfd], [], [])
+            wait_readable(supervisor.pidfd)
 
     def _notify(self, status: str) -> None:
         """Tell systemd that the unit has started, and what `systemctl status` should show (sd_notify(3))."""

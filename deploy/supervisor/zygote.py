@@ -14,7 +14,6 @@ import gc
 import importlib.util
 import json
 import os
-import select
 import signal
 import socket
 import ssl
@@ -26,6 +25,7 @@ from contextlib import ExitStack, suppress
 from typing import Final, NoReturn
 
 from argosy.base import syscalls
+from argosy.base.descriptors import wait_readable
 from argosy.daemon import fork as forked
 from argosy.daemon.fast_imports import hide_system_ca_certs
 from argosy.deploy.linux import children, time_limits
@@ -91,9 +91,9 @@ class Zygote:
                 )
             finally:
                 os.close(writer)
-            if not select.select([running.pidfd], [], [], time_limits.step_timeout_s(RESPONSE_TIMEOUT_S))[0]:
+            if not wait_readable(running.pidfd, timeout_s=time_limits.step_timeout_s(RESPONSE_TIMEOUT_S)):
                 running.send_signal(signal.SIGKILL)
-                select.select([running.pidfd], [], [])
+                wait_readable(running.pidfd)
             running.reap()
             return answer.read()
 
@@ -148,7 +148,7 @@ def serve_fork_requests(link: socket.socket, modules: Sequence[str]) -> list[str
     """
     waiting, pause_s, prepared = deque(modules), 0.0, 0
     while True:
-        while waiting and not select.select([link], [], [], pause_s)[0]:
+        while waiting and not wait_readable(link, timeout_s=pause_s):
             pause_s = 0.0
             _load(waiting.popleft())
         data, fds, _, _ = socket.recv_fds(link, MAX_MESSAGE_BYTES, MAX_FDS)

@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import os
-import select
 import socket
 import sys
 from pathlib import Path
@@ -18,6 +17,7 @@ from typing import Final
 
 import msgspec
 
+from argosy.base.descriptors import wait_readable
 from argosy.host import Clock, real_host
 from argosy.node_agent.faults.injection import MAX_MESSAGE_BYTES, SOCKET_FILE, Request
 from argosy.node_agent.faults.reconciler import Reconciler
@@ -45,7 +45,7 @@ class InjectorServer:
         """Serve until everything is undone."""
         timeout_s = 0.0
         while True:
-            if select.select([listener], [], [], timeout_s)[0]:
+            if wait_readable(listener, timeout_s=timeout_s):
                 with contextlib.suppress(OSError, msgspec.DecodeError), listener.accept()[0] as connection:
                     if self._respond(connection):
                         return

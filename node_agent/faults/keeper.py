@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import contextlib
 import os
-import select
 import subprocess
 import sys
 from typing import Final
 
 from argosy.base import syscalls
+from argosy.base.descriptors import wait_readable
 from argosy.host import RealClock
 from argosy.node_agent.faults.injection import STATE_FILE
 
@@ -25,7 +25,7 @@ HANG_TIMEOUT_S: Final = 300.0
 def _wait(injector: subprocess.Popen[bytes], state_file: str) -> int:
     """Return the injector's exit code, after killing it if it has stopped checking its effects."""
     with open(syscalls.pidfd_open(injector.pid), "rb", buffering=0) as pidfd:
-        while not select.select([pidfd], [], [], HANG_TIMEOUT_S)[0]:
+        while not wait_readable(pidfd, timeout_s=HANG_TIMEOUT_S):
             with contextlib.suppress(FileNotFoundError):
                 if RealClock.now() - os.stat(state_file).st_mtime > HANG_TIMEOUT_S:
                     injector.kill()

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import select
 import signal
 import socket
 from collections.abc import Iterable
@@ -18,6 +17,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from argosy.base import syscalls
+from argosy.base.descriptors import wait_readable
 from argosy.base.errors import describe_error
 from argosy.base.processes import read_start_ticks
 from argosy.host import Host
@@ -156,7 +156,7 @@ def _kill_group(leader: int) -> None:
                     children.append(syscalls.pidfd_open(int(pid)))
                     stack.callback(os.close, children[-1])
         os.killpg(leader, signal.SIGKILL)
-        if not all(select.select([child], [], [], KILL_TIMEOUT_S)[0] for child in children):
+        if not all(wait_readable(child, timeout_s=KILL_TIMEOUT_S) for child in children):
             raise OSError("a stress process did not exit after SIGKILL")
 
 

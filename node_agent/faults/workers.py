@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import os
-import select
 import signal
 import sys
 import traceback
@@ -17,6 +16,7 @@ import msgspec
 
 import argosy
 from argosy.base import syscalls
+from argosy.base.descriptors import wait_readable
 from argosy.base.processes import read_start_ticks
 from argosy.daemon.fork import set_proc_cmdline
 
@@ -128,5 +128,5 @@ def _signal_and_wait(pid: int, number: int, timeout_s: float) -> bool:
     """Send a signal to a process, and return whether the process exited in time."""
     with contextlib.suppress(ProcessLookupError), open(syscalls.pidfd_open(pid), "rb", buffering=0) as pidfd:
         syscalls.pidfd_send_signal(pidfd.fileno(), number)
-        return bool(select.select([pidfd], [], [], timeout_s)[0])
+        return bool(wait_readable(pidfd, timeout_s=timeout_s))
     return True

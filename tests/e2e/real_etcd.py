@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import json
-import select
 import shutil
 import socket
 import subprocess
 import threading
 from pathlib import Path
 
+from argosy.base.descriptors import wait_readable
 from argosy.host import real_host
 from argosy.testing import run
 from argosy.wire import pki
@@ -44,7 +44,7 @@ class Relay:
         generation = self._generation
         with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self._target_port)) as etcd:
             # A connection that has lost replies is closed when it falls silent, so that its client reconnects.
-            while ready := select.select([client, etcd], [], [], None if generation == self._generation else 0.3)[0]:
+            while ready := wait_readable(client, etcd, timeout_s=None if generation == self._generation else 0.3):
                 if not (data := ready[0].recv(1 << 16)):
                     return
                 if ready[0] is client:

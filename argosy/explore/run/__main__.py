@@ -11,7 +11,6 @@ import contextlib
 import fcntl
 import importlib
 import os
-import select
 import shutil
 import signal
 import socket
@@ -24,6 +23,7 @@ from typing import TYPE_CHECKING, Final, NoReturn
 import msgspec
 
 from argosy import logs
+from argosy.base.descriptors import wait_readable
 from argosy.base.errors import describe_error
 from argosy.daemon import fast_imports, process_memory
 from argosy.deploy.linux import children
@@ -80,7 +80,7 @@ def main() -> None:
     finally:
         for _ in range(GRACE_CHECKS):
             if _reap(root, runs):
-                select.select([], [], [], REAP_INTERVAL_S)
+                wait_readable(timeout_s=REAP_INTERVAL_S)
         _kill_children(set())
         shutil.rmtree(root, ignore_errors=True)
 
@@ -121,7 +121,7 @@ def _serve(link: socket.socket, root: str, runs: set[int]) -> None:
     while True:
         if template is not None:
             template.wait_readable(link, REAP_INTERVAL_S)
-        if select.select([link], [], [], 0 if template else REAP_INTERVAL_S)[0]:
+        if wait_readable(link, timeout_s=0 if template else REAP_INTERVAL_S):
             descriptors = socket.recv_fds(link, 1, 1)[1]
             if not descriptors:
                 return

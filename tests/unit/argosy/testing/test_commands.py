@@ -1,11 +1,11 @@
 """Test running background programs during a test."""
 
 import os
-import select
 import sys
 
 import pytest
 
+from argosy.base.descriptors import wait_readable
 from argosy.testing import CommandFailed, Spawned
 
 
@@ -15,7 +15,7 @@ def test_children_of_a_spawned_program_are_killed_with_it(tmp_path) -> None:
         held = pipe.open()
         assert spawned.summary().endswith("is still running; last lines of output:\n    begun")
     with held:
-        assert select.select([held], [], [], 30)[0] and held.read() == ""
+        assert wait_readable(held, timeout_s=30) and held.read() == ""
     assert "ran until it was stopped" in spawned.summary()
     assert spawned.own_exit() is None
     spawned.discard()

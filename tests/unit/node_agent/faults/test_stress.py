@@ -1,7 +1,6 @@
 """Tests for stress workers, with a plain directory as the cgroup and `sleep` as the container."""
 
 import os
-import select
 import signal
 import subprocess
 from pathlib import Path
@@ -9,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from argosy.base import syscalls
+from argosy.base.descriptors import wait_readable
 from argosy.host import real_host
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
@@ -31,7 +31,7 @@ def container(tmp_path):
 
 def has_exited(pid: int) -> bool:
     with open(syscalls.pidfd_open(pid), "rb") as pidfd:
-        return bool(select.select([pidfd], [], [], 60)[0])
+        return bool(wait_readable(pidfd, timeout_s=60))
 
 
 def kill_worker(directory: Path) -> None:

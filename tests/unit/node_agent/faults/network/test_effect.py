@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import select
 import signal
 import socket
 import struct
@@ -13,6 +12,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from argosy.base.descriptors import wait_readable
 from argosy.deploy.linux.polling import wait_until
 from argosy.node_agent.faults import hangs
 from argosy.node_agent.faults.effect import Outcome
@@ -65,7 +65,7 @@ def assert_delays(sender: socket.socket, receiver: socket.socket, count: int) ->
 
 def arrives(sender: socket.socket, receiver: socket.socket) -> bool:
     sender.send(b"probe")
-    return bool(select.select([receiver], [], [], 0.05)[0] and receiver.recv(16))
+    return bool(wait_readable(receiver, timeout_s=0.05) and receiver.recv(16))
 
 
 def test_a_partition_cuts_established_connections_on_every_path_without_a_process(lab: Lab) -> None:
