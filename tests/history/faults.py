@@ -86,6 +86,8 @@ class FaultInjector:
 
         for _ in range(MAX_POWER_CUT_ATTEMPTS):
             await self._wait_until(all_serve)
+            # After an attempt, members serve long before they have a leader and the clients are back.
+            await self._wait_until(self._is_written_to)
             members = self._eligible_members()
             names = [member.name for member in members]
             with contextlib.ExitStack() as stack:
@@ -97,6 +99,18 @@ class FaultInjector:
             if has_lost:
                 return all(member.exit_codes[-1] == -signal.SIGKILL for member in members)
         return False
+
+    async def _is_written_to(self) -> bool:
+        """Return whether a member's revision rises within a short time."""
+        name = self._random.choice(list(self._group.members))
+
+        async def read_revision() -> int:
+            status = await self._group.call_member(name, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse)
+            return status.header.revision
+
+        before = await read_revision()
+        await asyncio.sleep(0.1)
+        return await read_revision() > before
 
     async def _paused(self) -> bool:
         name = await self._victim()
