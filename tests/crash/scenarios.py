@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -25,6 +26,7 @@ from argosy.host import real_host
 from argosy.recording import file as recording_file
 from argosy.testing import run
 from argosy.wire import pki
+from tests.crash import steps
 from tests.crash.sites import Site
 from tests.crash.sweep import Scenario
 from tests.e2e import clients
@@ -97,6 +99,16 @@ def await_healthy(site: Site) -> None:
         return all(item["healthy"] for item in launch.get_status(site.layout, memory=False)["processes"])
 
     assert wait_until(is_healthy, 120.0, poll_s=0.2)
+
+
+def await_replaced(site: Site) -> None:
+    """Wait until the processes that the last command signalled have exited, and their successors are healthy."""
+    # A step is recorded before it happens, so the last one may not have.
+    for step in steps.read(site.trace)[:-1]:
+        if step.kind == "os.kill":
+            pid = int(re.findall(r"\d+", step.target)[0])
+            assert wait_until(lambda pid=pid: not os.path.exists(f"/proc/{pid}"), 120.0)
+    await_healthy(site)
 
 
 def remove_output(site: Site) -> None:
@@ -265,7 +277,7 @@ ALL = [
     fault("slow-disk etcd-1 --by 1ms"),
     fault("skew-clock scheduler-1 --by 1s"),
     fault("kill scheduler-1 --hold", undo=["chaos heal", await_healthy]),
-    Scenario("chaos restart scheduler-1", [await_healthy]),
+    Scenario("chaos restart scheduler-1", settle=await_replaced),
     Scenario(
         "chaos random --seed 1 --duration 3s --faults 1 --kinds loss --allow-quorum-loss",
         ["chaos heal"],

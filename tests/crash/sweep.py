@@ -31,6 +31,8 @@ class Scenario:
     """A function that returns what the command changes beyond `Site.state`."""
     verify: Callable[[Site], object] = lambda _: None
     """A function that makes further assertions right after the command has succeeded."""
+    settle: Callable[[Site], object] = lambda _: None
+    """A function that waits for what the command has only set off. It runs after each run, even a killed one."""
     ignored: Sequence[str] = ()
     """Parts of the state that need not be the same after each run."""
     reports: bool = True
@@ -58,6 +60,7 @@ def sweep(site: Site, scenario: Scenario, max_points: int) -> str:
     perform(site, scenario.prepare)
     before = scenario.to_checkpoint(site)
     site.run(scenario.line)
+    scenario.settle(site)
     traced = steps.read(site.trace)
     scenario.verify(site)
     after = scenario.to_checkpoint(site)
@@ -89,6 +92,7 @@ def _interrupt(
     """Kill the command once and finish it, `by_start` or by itself. Return whether it came to that point."""
     before, after = states
     killed = site.launch(scenario.line, kill_at=point.id, sent=sent)
+    scenario.settle(site)
     is_reached = any(step.id == point.id for step in steps.read(site.trace))
     is_typed = not scenario.line.startswith("-m ")
     assert not (is_typed and "Traceback" in killed.stdout), killed.stdout
@@ -109,6 +113,7 @@ def _interrupt(
         assert is_whole, _difference("a half-changed cluster looks complete", between, after)
     if killed.returncode != 0 and (between != after or before == after):
         site.run(scenario.line)
+        scenario.settle(site)
     scenario.verify(site)
     end = scenario.to_checkpoint(site)
     assert end == after, _difference("running it again has not finished it", end, after)
