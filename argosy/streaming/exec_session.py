@@ -101,7 +101,7 @@ class ExecSession:
             await asyncio.gather(*pumps, final, return_exceptions=True)
 
     async def _final(self) -> JsonObject:
-        lost = remotecommand.failure_status("error from the node: the connection was lost")
+        lost = remotecommand.failure_status(remotecommand.CONNECTION_LOST)
         try:
             data = await self.streams[ERROR_CHANNEL].read_all(MAX_STATUS_BYTES)
         except StreamClosed:

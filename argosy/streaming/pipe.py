@@ -24,7 +24,7 @@ class Pipe(Protocol):
     """A bidirectional asynchronous byte stream, such as a socket or a tunnel over WebSocket messages."""
 
     async def read(self) -> bytes:
-        """Return up to CHUNK_BYTES of data, or empty bytes at EOF. Raises OSError if the connection fails."""
+        """Return the next data, or empty bytes at EOF. Raises OSError if the connection fails."""
 
     async def write(self, data: bytes) -> None:
         """Write data and wait until there is room for more. Raises OSError if the connection fails."""

@@ -45,6 +45,7 @@ STREAM_NAMES: Final = {
 """The `streamtype` header of each channel's SPDY stream."""
 EXIT_CODE_CAUSE: Final = "ExitCode"
 NON_ZERO_EXIT_REASON: Final = "NonZeroExitCode"
+CONNECTION_LOST: Final = "error from the node: the connection was lost"
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,8 @@
 The REST server calls `serve_pod_stream` with an authorized request, the pod and its node. The client's protocol
 decides what happens next:
 
-- SPDY/3.1 (kubectl before 1.30, and as a fallback) is relayed to the kubelet unchanged.
+- SPDY/3.1 (kubectl before 1.30, and as a fallback) is relayed to the kubelet unchanged, but a command whose
+  connection is lost gets a failure.
 - WebSocket v5, v4 and older, binary or base64 (kubectl since 1.30, client libraries), is translated to SPDY, because
   only SPDY lets stdin close before the command ends.
 - Port-forward in a WebSocket tunnel (kubectl since 1.31) carries SPDY bytes, which are unwrapped and relayed.
@@ -39,8 +40,9 @@ from argosy.objects import errors as status
 from argosy.objects.types import JsonObject
 from argosy.scheduling.declared_features import WEBSOCKETS, declared_by
 from argosy.streaming import http1, remotecommand, websocket
+from argosy.streaming.exec_guard import GuardedExecPipe
 from argosy.streaming.exec_session import spdy_headers
-from argosy.streaming.pipe import hijack_connection, relay, relay_session
+from argosy.streaming.pipe import Pipe, hijack_connection, relay, relay_session
 from argosy.streaming.remotecommand import (
     PORT_FORWARD_PROTOCOL,
     PORT_FORWARD_TUNNEL_PROTOCOL,
@@ -263,7 +265,10 @@ async def _relay_upgrade(
         kept = {name: value for name, value in upstream.headers if name in FORWARDED_UPGRADE_HEADERS}
         await client.write(http1.encode_response_headers(101, "Switching Protocols", kept))
         audit_response_started(request, 101)
-        await relay_session(client, upstream.pipe())
+        backend: Pipe = upstream.pipe()
+        if subresource != "portforward" and requested_upgrade(request) == "spdy/3.1":
+            backend = GuardedExecPipe(backend, upstream.header(remotecommand.PROTOCOL_VERSION_HEADER.lower()))
+        await relay_session(client, backend)
     finally:
         client.close()
         upstream.close()

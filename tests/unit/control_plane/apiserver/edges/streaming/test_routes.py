@@ -8,13 +8,14 @@ import contextlib
 from types import SimpleNamespace
 from typing import Any
 from unittest import mock
+from unittest import mock
 
 import aiohttp
 import orjson
 import pytest
 
 from argosy.node_agent.kubelet_api import websockets
-from argosy.streaming import http1, remotecommand
+from argosy.streaming import http1, remotecommand, spdy
 from argosy.streaming.exec_session import open_exec_streams, spdy_headers
 from argosy.streaming.http1 import Target
 from argosy.streaming.remotecommand import (
@@ -190,6 +191,24 @@ async def test_spdy_exec_is_proxied(path: Any) -> None:
         got[channel] = got.get(channel, b"") + data
     assert got[STDOUT] == b"abc" * 100_000
     assert orjson.loads(got[ERROR_CHANNEL])["status"] == "Success"
+    await running.close()
+
+
+@scene(stream_path)
+async def test_spdy_exec_gets_a_failure_if_the_runtime_disconnects(path: Any) -> None:
+    host, port = path.url.removeprefix("https://").split(":")
+    target, headers = Target(host, int(port), path.context), spdy_headers((PROTOCOL_V4,))
+    answer = await http1.send(target, "POST", exec_url("cat", stdin=True), headers)
+    options = ExecOptions(command=("cat",), stdin=True, stdout=True, stderr=True)
+    running = await open_exec_streams(answer.pipe(), options, PROTOCOL_V4)
+
+    async def disconnect(session: SpdySession, _frame: object) -> None:
+        session._pipe.close()
+
+    with mock.patch.object(SpdySession, "send", disconnect):  # Only the runtime still sends through a session.
+        await running.session._pipe.write(spdy.Codec().encode(spdy.DataFrame(running.streams[STDIN].number, b"x")))
+        result = await running.streams[ERROR_CHANNEL].read()
+    assert orjson.loads(result)["message"] == remotecommand.CONNECTION_LOST
     await running.close()
 
 
