@@ -139,6 +139,23 @@ class ValidationReport:
         self.unsupported: list[str] = []
         self.notes: list[str] = []
         self._seen: set[str] = set()
+        self._sources: dict[FieldPath, FieldPath] = {}
+
+    def create_merged_path(self) -> FieldPath:
+        """Return a new path for a value that is merged from several places in the file. See `set_source`."""
+        path = ("merged", len(self._sources))
+        self._sources[path] = ()
+        return path
+
+    def set_source(self, merged: FieldPath, source: FieldPath) -> None:
+        """Report problems at or below the path `merged` as being at `source` in the file."""
+        self._sources[merged] = source
+
+    def _locate(self, path: FieldPath) -> FieldPath:
+        for length in range(len(path), 0, -1):
+            if (source := self._sources.get(path[:length])) is not None:
+                return (*source, *path[length:])
+        return path
 
     def add_error(self, path: FieldPath, text: str) -> None:
         """Record a validation error at `path`. Raises ConfigFileError once there are too many errors to be worth
@@ -161,7 +178,7 @@ class ValidationReport:
 
         Duplicates arise because a configuration patch is validated once for each node.
         """
-        line = f"{self.document.format_location(path)}: {text}"
+        line = f"{self.document.format_location(self._locate(path))}: {text}"
         if line not in self._seen:
             self._seen.add(line)
             lines.append(line)

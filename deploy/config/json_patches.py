@@ -1,4 +1,4 @@
-"""Converts a kind file's `kubeadmConfigPatchesJSON6902` to the merge patches that `kubeadm.py` reads.
+"""Converts a kind file's `kubeadmConfigPatchesJSON6902` to the merge patches of `kubeadm_patches.py`.
 
 kind applies them to the kubeadm configuration that it generates (pkg/internal/patch). Argosy generates none, so only
 operations that set a value have a meaning here.
@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from argosy.config_file.documents import ConfigFileError, FieldPath, parse_documents
 from argosy.config_file.schema import Field, ListType, RecordType, StringType, ValidationReport
+from argosy.deploy.config.kubeadm_patches import ACCUMULATING_FIELDS, ARGUMENT_FIELDS, PatchText
 
 SCHEMA: Final = ListType(
     RecordType(
@@ -23,13 +24,13 @@ SCHEMA: Final = ListType(
         )
     )
 )
-_EXTENSIBLE_LISTS: Final = ("certSANs", "extraArgs", "kubeletExtraArgs", "extraVolumes")
+_EXTENSIBLE_LISTS: Final = (*ARGUMENT_FIELDS, *ACCUMULATING_FIELDS)
 """The lists whose items accumulate from patch to patch, so that a patch can add one."""
 
 
 def to_merge_patches(
     report: ValidationReport, path: FieldPath, patches: Sequence[Mapping[str, str]]
-) -> Iterator[tuple[FieldPath, str]]:
+) -> Iterator[PatchText]:
     """Yield the location and text of a merge patch for each operation. Problems go to `report`."""
     for at, patch in enumerate(patches):
         here = (*path, at, "patch")
@@ -47,7 +48,8 @@ def to_merge_patches(
             target["apiVersion"] = f"{patch['group']}/{patch['version']}"
         for operation in operations:
             try:
-                yield here, json.dumps(_to_fields(operation) | target, ensure_ascii=False)
+                for fields in _to_fields(operation):
+                    yield here, json.dumps(fields | target, ensure_ascii=False)
             except ValueError as error:
                 report.add_unsupported(here, f"{operation['op']} {operation['path']}: {error}")
 
@@ -58,19 +60,19 @@ def _is_operation(item: object) -> bool:
     return "value" in item if item.get("op") in ("add", "replace") else "op" in item
 
 
-def _to_fields(operation: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the nested fields that an operation sets. Raises ValueError if it depends on kind's generated file."""
+def _to_fields(operation: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Return the merge patches that equal an operation. Raises ValueError if it depends on kind's generated file."""
     if operation["op"] not in ("add", "replace"):
         raise ValueError("only add and replace are supported, because Argosy has no kubeadm file to edit")
     keys = [key.replace("~1", "/").replace("~0", "~") for key in operation["path"].split("/")[1:]]
-    value = operation["value"]
+    values = [None, operation["value"]]  # The old value is removed first, or it would be merged with the new one.
     if operation["op"] == "add" and len(keys) > 1 and _is_index(keys[-1]) and keys[-2] in _EXTENSIBLE_LISTS:
-        keys, value = keys[:-1], [value]
+        keys, values = keys[:-1], [[operation["value"]]]
     if any(map(_is_index, keys)):
         raise ValueError("this list cannot be edited by position; set the whole list instead")
-    for key in reversed(keys[1:]):
-        value = {key: value}
-    return {keys[0]: value}
+    for key in reversed(keys):
+        values = [{key: value} for value in values]
+    return values
 
 
 def _is_index(key: str) -> bool:

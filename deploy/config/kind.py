@@ -6,6 +6,7 @@ Fields, defaults and rules follow kind's pkg/apis/config/v1alpha4 and pkg/intern
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import chain
 from typing import Any, Final
 
 from argosy import versions
@@ -24,8 +25,8 @@ from argosy.config_file.schema import (
 )
 from argosy.deploy.config import checks, containerd_patches, features, json_patches, kind_scalars, node_image
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
-from argosy.deploy.config.kubeadm import KubeadmPatchReader, select_api_versions
-from argosy.deploy.config.kubelet import NodePatch
+from argosy.deploy.config.kubeadm import KubeadmPatchReader
+from argosy.deploy.config.kubeadm_patches import KUBELET, Patch, PatchParser, PatchText
 from argosy.deploy.spec.cluster import PROXY_MODES, Mount, check_node_name
 from argosy.deploy.spec.layout import DEFAULT_CLUSTER_NAME, check_cluster_name
 
@@ -141,10 +142,6 @@ def default_settings(name: str = "") -> FileSettings:
     return read_settings(Document("--like-kind", {"kind": "Cluster", "apiVersion": API_VERSION}), name)
 
 
-_Patches = list[tuple[FieldPath, str]]
-"""The location and text of each kubeadm patch."""
-
-
 class _Reader:
     """Converts a validated kind document to FileSettings."""
 
@@ -164,14 +161,8 @@ class _Reader:
             report.add_error(("nodes",), "at least one node must have the role control-plane")
             return FileSettings()
         first = self._roles.index(CONTROL_PLANE_ROLE)
-        everywhere = self._patch_texts((), data)
-        own = [self._patch_texts(("nodes", number), node) for number, node in enumerate(self._nodes)]
-        every_patch = [*everywhere, *(item for each in own for item in each)]
-        api_versions = select_api_versions((text for _, text in every_patch), self._version)
-        patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]), api_versions)
-        for path, text in every_patch:
-            patches.apply(path, text, None, is_first=False)
-        nodes = [self._node(number, patches, everywhere, own) for number in range(len(self._nodes))]
+        patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]))
+        nodes = self._apply_patches(patches, first)
         features.check_runtime_config(
             report, self._lists("runtimeConfig") + patches.cluster.runtime_config, self._version
         )
@@ -232,7 +223,7 @@ class _Reader:
                 return ""
         return mode
 
-    def _patch_texts(self, path: FieldPath, owner: dict[str, Any]) -> _Patches:
+    def _patch_texts(self, path: FieldPath, owner: dict[str, Any]) -> list[PatchText]:
         """Return the kubeadm patches of the cluster or of a node, in the order in which kind applies them."""
         merge, json = "kubeadmConfigPatches", "kubeadmConfigPatchesJSON6902"
         return [
@@ -240,19 +231,21 @@ class _Reader:
             *json_patches.to_merge_patches(self._found, (*path, json), owner.get(json, [])),
         ]
 
-    def _node(
-        self, number: int, patches: KubeadmPatchReader, everywhere: _Patches, own: Sequence[_Patches]
-    ) -> NodeSettings:
+    def _apply_patches(self, reader: KubeadmPatchReader, first: int) -> list[NodeSettings]:
+        """Give `reader` the cluster's patches, and return the nodes. `first` is the first control-plane node."""
+        texts = [self._patch_texts((), self._data)]
+        texts += [self._patch_texts(("nodes", number), node) for number, node in enumerate(self._nodes)]
+        parser = PatchParser(self._found, chain(*texts), self._version, reader.is_usable)
+        everywhere, *own = (list(parser.parse(each)) for each in texts)
+        reader.read_cluster([*everywhere, *chain(*own)])
+        # kubeadm gives every node the first node's KubeletConfiguration.
+        inherited = [patch for patch in own[first] if patch.kind == KUBELET]
+        return [self._node(number, reader, [*everywhere, *inherited, *each]) for number, each in enumerate(own)]
+
+    def _node(self, number: int, reader: KubeadmPatchReader, patches: Sequence[Patch]) -> NodeSettings:
         node, role = self._nodes[number], self._roles[number]
-        patch = NodePatch()
-        first = self._roles.index(CONTROL_PLANE_ROLE)
-        for path, text in everywhere:
-            patches.apply(path, text, patch, is_first=number == first)
-        for path, text in own[first] if number != first else ():
-            patches.inherit(path, text, patch)
-        for path, text in own[number]:
-            patches.apply(path, text, patch, is_first=number == first)
-        patches.cluster.feature_gates += patch.feature_gates
+        patch = reader.read_node(patches, is_first=number == self._roles.index(CONTROL_PLANE_ROLE))
+        reader.cluster.feature_gates += patch.feature_gates
         if "image" in node:
             self._image(("nodes", number, "image"), node["image"])
         labels, taints = {**node.get("labels", {}), **patch.labels}, patch.taints

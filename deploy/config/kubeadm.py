@@ -1,31 +1,29 @@
 """Translates the kubeadm patches in a kind file into flags for Argosy's processes.
 
-Each patch is a YAML string whose fields are looked up in the tables here. An unknown field is rejected by name. One
-that only tunes upstream's programs produces a warning that it has no effect.
+The fields of the merged patches (`kubeadm_patches.py`) are looked up in the tables here. An unknown field is rejected
+by name. One that only tunes upstream's programs produces a warning that it has no effect.
 """
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from argosy import versions
-from argosy.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents
+from argosy.base.ip_families import join_host_port
+from argosy.config_file.documents import FieldPath
 from argosy.config_file.schema import ValidationReport
 from argosy.deploy.config import checks, features, kubelet
+from argosy.deploy.config.kubeadm_patches import CLUSTER, INIT, JOIN, KUBELET, PROXY, Patch, merge
 from argosy.deploy.config.kubelet import MIN_DEBUG_VERBOSITY, NO_EFFECT_NOTE, NodePatch, format_scalar
 from argosy.deploy.spec.cluster import PROXY_MODES, Mount
 from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
 from argosy.objects.durations import parse_nonnegative_go_duration
 from argosy.pod_network import ipvs
 
-API_GROUP: Final = "kubeadm.k8s.io"
 PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
 _PROGRAMS: Final = {"apiServer": "API server", "controllerManager": "controller manager", "scheduler": "scheduler"}
 _TUNING: Final = {
@@ -64,6 +62,17 @@ _WITHOUT_EFFECT: Final = """kubernetesVersion clusterName imageRepository certif
     encryptionAlgorithm metadata localAPIEndpoint skipPhases timeouts discovery"""
 
 
+class _ProxyAddress(NamedTuple):
+    flag: str
+    default_port: int
+
+
+_PROXY_ADDRESSES: Final = {
+    "metricsBindAddress": _ProxyAddress("--metrics-bind-address", 10249),
+    "healthzBindAddress": _ProxyAddress("--healthz-bind-address", 10256),
+}
+
+
 @dataclass
 class ClusterPatch:
     """The cluster-wide settings that the kubeadm patches in a kind configuration file set, such as component
@@ -82,81 +91,40 @@ class ClusterPatch:
     runtime_config: list[features.SettingList] = field(default_factory=list)
 
 
-def select_api_versions(texts: Iterable[str], kubernetes_version: str) -> dict[str, str]:
-    """Return the kubeadm API version whose patches apply, by kind.
-
-    kind applies only those for the version that it generates. A file without any gets its newest earlier ones,
-    because it was written for an earlier kind, whose default node image was older too.
-    """
-    is_new = versions.FeatureSet(kubernetes_version).enabled["KindUsesKubeadmV1beta4"]
-    generated = f"{API_GROUP}/{'v1beta4' if is_new else 'v1beta3'}"
-    found = []
-    for text in texts:
-        with contextlib.suppress(ConfigFileError):  # It is reported when the patch is applied.
-            bodies = [document.data for document in _documents(text) if isinstance(document.data, dict)]
-            found += [(str(body.get("kind")), str(body.get("apiVersion"))) for body in bodies]
-    return {kind: version for kind, version in sorted(found) if API_GROUP < version <= generated}
-
-
 class KubeadmPatchReader:
     """Translates the kubeadm patches of one kind configuration file into settings, adding problems to a validation
     report.
     """
 
-    def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...], api_versions: Mapping[str, str]) -> None:
+    def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...]) -> None:
         """Create a reader. `mounts` are those of the first control-plane node, to resolve file paths in flags."""
         self._found = report
         self._mounts = list(mounts)
-        self._api_versions = api_versions
         self.cluster = ClusterPatch()
 
-    def apply(self, path: FieldPath, text: str, node: NodePatch | None, *, is_first: bool) -> None:
-        """Apply one kubeadm patch, given as YAML `text`: its per-node settings to `node`, or its cluster-wide ones if
-        `node` is None.
+    def read_cluster(self, patches: Sequence[Patch]) -> None:
+        """Translate the cluster-wide settings of these patches into `cluster`."""
+        self._cluster(*merge(self._found, patches, CLUSTER))
+        self._proxy(*merge(self._found, patches, PROXY))
+
+    def read_node(self, patches: Sequence[Patch], *, is_first: bool) -> NodePatch:
+        """Return the settings of a node to which these patches apply.
 
         `is_first` marks the first control-plane node, which uses InitConfiguration instead of JoinConfiguration.
-        `path` locates the patch in error messages.
         """
-        for kind, body in self._read(path, text):
-            inner = (*path, kind)
-            if node is None:
-                if kind == "ClusterConfiguration":
-                    self._cluster(inner, body)
-                elif kind == "KubeProxyConfiguration":
-                    self._proxy(inner, body)
-            elif kind == ("InitConfiguration" if is_first else "JoinConfiguration"):
-                self._registration(inner, body, node)
-            elif kind == "KubeletConfiguration":
-                kubelet.apply_fields(self._found, inner, body, node)
+        node = NodePatch()
+        kubelet.apply_fields(self._found, *merge(self._found, patches, KUBELET), node)
+        # These come last, because the kubelet's flags override its configuration file.
+        self._registration(*merge(self._found, patches, INIT if is_first else JOIN), node)
+        return node
 
-    def inherit(self, path: FieldPath, text: str, node: NodePatch) -> None:
-        """Apply the KubeletConfiguration in a patch of the first control-plane node to another, as kubeadm does."""
-        for kind, body in self._read(path, text):
-            if kind == "KubeletConfiguration":
-                kubelet.apply_fields(self._found, (*path, kind), body, node)
-
-    def _read(self, path: FieldPath, text: str) -> Iterator[tuple[str, dict[str, Any]]]:
-        try:
-            report = _documents(text)
-        except ConfigFileError as error:
-            self._found.add_error(path, str(error))
-            return
-        for document in report:
-            body = document.data
-            if not isinstance(body, dict) or not isinstance(body.get("kind"), str):
-                self._found.add_error(path, "a patch needs a kind field, such as ClusterConfiguration")
-                continue
-            known = ("ClusterConfiguration", "InitConfiguration", "JoinConfiguration", "KubeletConfiguration")
-            if body["kind"] not in (*known, "KubeProxyConfiguration"):
-                self._found.add_error(path, f"unknown kubeadm kind {body['kind']}")
-                continue
-            version = str(body.get("apiVersion"))
-            if version.startswith(API_GROUP) and version != self._api_versions.get(body["kind"]):
-                self._found.add_note(
-                    path, f"{body['kind']} is ignored: kind uses {version} for other Kubernetes versions"
-                )
-                continue
-            yield body["kind"], {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}
+    def is_usable(self, patch: Patch) -> bool:
+        """Return whether a patch on its own is valid and supported. Nothing is reported or translated."""
+        report = ValidationReport(self._found.document)
+        trial = KubeadmPatchReader(report, tuple(self._mounts))
+        trial.read_cluster([patch])
+        trial.read_node([patch], is_first=patch.kind == INIT)
+        return not report.errors and not report.unsupported
 
     # ---- the cluster
 
@@ -221,11 +189,9 @@ class KubeadmPatchReader:
                 self._report_unsupported((*path, key), value)
 
     def _arguments(self, path: FieldPath, value: Any) -> Iterator[tuple[str, str]]:
-        """Yield extra arguments from a map (up to v1beta3) or a list of names and values (since v1beta4)."""
+        """Yield the names and values of extra arguments, which merging has made a map in every version."""
         if isinstance(value, dict):
             yield from ((str(name), format_scalar(item)) for name, item in value.items())
-        elif isinstance(value, list) and all(isinstance(item, dict) and "name" in item for item in value):
-            yield from ((str(item["name"]), format_scalar(item.get("value", ""))) for item in value)
         else:
             self._found.add_error(path, "expected a mapping, or a list of names and values")
 
@@ -304,18 +270,33 @@ class KubeadmPatchReader:
                 self.cluster.networking["kubeProxyMode"] = value
                 self.cluster.proxy_mode_path = (*path, key)
             elif key == "nodePortAddresses" and isinstance(value, list):
-                self._set_proxy_flag("--nodeport-addresses", ",".join(map(str, value)))
+                self._add("proxy", f"--nodeport-addresses={','.join(map(str, value))}")
             elif key == "ipvs" and isinstance(value, dict):
                 self._ipvs((*path, key), value)
-            elif key in ("conntrack", "metricsBindAddress", "bindAddress", "healthzBindAddress", "iptables"):
+            elif key in _PROXY_ADDRESSES:
+                self._proxy_address((*path, key), _PROXY_ADDRESSES[key], str(value))
+            elif key in ("conntrack", "bindAddress", "iptables"):
                 self._found.add_note((*path, key), NO_EFFECT_NOTE)
             else:
                 self._report_unsupported((*path, key), value)
 
+    def _proxy_address(self, path: FieldPath, setting: _ProxyAddress, text: str) -> None:
+        """Set an address on which kube-proxy listens. As upstream, the port is optional."""
+        found = re.fullmatch(r"(?:\[(.+)\]|([^:]+)):(\d{1,5})", text)
+        host, port = (found[1] or found[2], int(found[3])) if found else (text, setting.default_port)
+        try:
+            if text:
+                checks.validate_ip(host)
+                if not 0 < port < 1 << 16:
+                    raise ValueError(f"{text!r}: the port must be 1 to 65535")
+                self._add("proxy", f"{setting.flag}={join_host_port(host, port)}")
+        except ValueError as error:
+            self._found.add_error(path, str(error))
+
     def _ipvs(self, path: FieldPath, body: Mapping[str, Any]) -> None:
         for key, value in body.items():
             if key == "scheduler" and (value or "rr") in ipvs.SCHEDULERS:
-                self._set_proxy_flag("--ipvs-scheduler", value or "rr")
+                self._add("proxy", f"--ipvs-scheduler={value or 'rr'}")
             elif key == "strictARP":
                 if not value:
                     self._found.add_note((*path, key), "ARP is always strict, because load balancers need that")
@@ -323,10 +304,6 @@ class KubeadmPatchReader:
                 self._found.add_note((*path, key), NO_EFFECT_NOTE)
             else:
                 self._report_unsupported((*path, key), value)
-
-    def _set_proxy_flag(self, name: str, value: str) -> None:
-        others = [flag for flag in self.cluster.flags.get("proxy", ()) if not flag.startswith(f"{name}=")]
-        self.cluster.flags["proxy"] = [*others, f"{name}={value}"]
 
     # ---- nodes
 
@@ -429,12 +406,3 @@ def _flags(process: str) -> dict[str, str]:
         for item in dataclasses.fields(found)
         if not item.name.startswith(_RESERVED_FLAG_PREFIXES)
     }
-
-
-@lru_cache(maxsize=16)
-def _documents(patch: str) -> list[Document]:
-    """Parse the text of a kubeadm patch into YAML documents.
-
-    The result is cached, because the same patch applies to every node and YAML aliases can repeat it.
-    """
-    return parse_documents("the patch", patch)

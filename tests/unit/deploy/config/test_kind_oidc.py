@@ -5,6 +5,7 @@ from __future__ import annotations
 from argosy.config_file.documents import parse_documents
 from argosy.config_file.schema import ValidationReport
 from argosy.deploy.config.kubeadm import KubeadmPatchReader
+from argosy.deploy.config.kubeadm_patches import CLUSTER, Patch
 from argosy.deploy.spec.cluster import Mount
 
 PATCH = """
@@ -21,8 +22,8 @@ apiServer:
 
 def test_oidc_flags_are_passed_with_host_paths() -> None:
     report = ValidationReport(parse_documents("kind.yaml", PATCH)[0])
-    reader = KubeadmPatchReader(report, (Mount("/home/me", "/etc/oidc"),), {})
-    reader.apply((), PATCH, None, is_first=True)
+    reader = KubeadmPatchReader(report, (Mount("/home/me", "/etc/oidc"),))
+    reader.read_cluster([Patch((), CLUSTER, {"apiServer": report.document.data["apiServer"]})])
     assert reader.cluster.flags["apiserver"] == [
         "--oidc-client-id=kube",
         "--oidc-required-claim=team=a",
