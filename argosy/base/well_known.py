@@ -55,6 +55,11 @@ def _user_state_dir(kind: str) -> str:
     return os.path.join(state, "argosy", kind)
 
 
+def cache_dir() -> str:
+    """Return Argosy's cache directory for this user, following the XDG Base Directory Specification."""
+    return os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "argosy")
+
+
 _IS_ROOT: Final = is_host_root()
 SYSTEM_STATE_ROOT: Final = "/var/lib/argosy"
 """The directory of root's clusters."""

@@ -15,10 +15,14 @@ from argosy.config_file.schema import ValidationReport, validate_value
 from argosy.deploy.config import toml
 from argosy.deploy.config.registries import REGISTRIES_SCHEMA
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
+from argosy.objects.merge_patch import apply_merge_patch
 
 CONFIG_VERSION: Final = 2
 """The version of the nodes' containerd configuration (`argosy.deploy.nodes.containerd`)."""
 _CRI: Final = "io.containerd.grpc.v1.cri"
+_IMAGES: Final = "io.containerd.cri.v1.images"
+_RUNTIME: Final = "io.containerd.cri.v1.runtime"
+"""containerd 2 has these two plugins in place of most of `_CRI`. containerd 1 ignores their settings."""
 
 
 def read_patch(found: ValidationReport, path: FieldPath, text: str, registries: dict[str, Any]) -> str:
@@ -44,18 +48,15 @@ def _read(found: ValidationReport, path: FieldPath, text: str, registries: dict[
         return ""
     try:
         cri = _table(patch, "plugins", _CRI)
-        registry = _table(cri, "registry")
+        images = _table(patch, "plugins", _IMAGES)
+        registry = apply_merge_patch(_table(cri, "registry"), _table(images, "registry"))
         mirrors, configs = _table(registry, "mirrors"), _table(registry, "configs")
         for host in configs:
             auth = _table(configs, host, "auth")
             if "identitytoken" in auth:
                 auth["identity_token"] = auth.pop("identitytoken")
-        runtimes = _table(cri, "containerd", "runtimes")
-        for name in runtimes:
-            if (options := _table(runtimes, name, "options")).get("SystemdCgroup"):
-                # kind's nodes need it. Here the runtime would reject every pod's cgroup path.
-                options["SystemdCgroup"] = False
-                found.add_note(path, f"SystemdCgroup of the runtime {name} has no effect, because nodes use cgroupfs")
+        for plugin in (_CRI, _RUNTIME):
+            _disable_systemd_cgroups(found, path, _table(patch, "plugins", plugin, "containerd", "runtimes"))
     except ValueError as error:
         found.add_error(path, str(error))
         return ""
@@ -69,7 +70,19 @@ def _read(found: ValidationReport, path: FieldPath, text: str, registries: dict[
         if hosts:
             registries.setdefault(key, {}).update(hosts)
     cri.pop("registry", None)
+    images.pop("registry", None)
+    for plugin in (_IMAGES, _RUNTIME):
+        if _has_values(_table(patch, "plugins", plugin)):
+            found.add_note(path, f"{plugin} has no effect unless this machine has containerd 2; use {_CRI}")
     return toml.dumps(patch) if _has_values(patch) else ""
+
+
+def _disable_systemd_cgroups(found: ValidationReport, path: FieldPath, runtimes: dict[str, Any]) -> None:
+    """Turn off SystemdCgroup, which kind's nodes need. Here the runtime would reject every pod's cgroup path."""
+    for name in runtimes:
+        if (options := _table(runtimes, name, "options")).get("SystemdCgroup"):
+            options["SystemdCgroup"] = False
+            found.add_note(path, f"SystemdCgroup of the runtime {name} has no effect, because nodes use cgroupfs")
 
 
 def _table(tree: dict[str, Any], *keys: str) -> dict[str, Any]:

@@ -18,7 +18,14 @@ def load_settings(file: str, name: str = "", *, skip: bool = False, version: str
     `name` and the Kubernetes `version` are from the command line, if any. With `skip`, unsupported settings are left
     out. Raises OSError, or ConfigFileError naming the file, line and field.
     """
-    return settings_from_document(read_single_document(file), name, skip=skip, version=version)
+    first, *others = _read_documents(file)
+    if not (isinstance(first.data, dict) and first.data.get("apiVersion") == kind.API_VERSION):
+        _reject_further(others)
+    wanted = settings_from_document(first, name, skip=skip, version=version)
+    if not others:
+        return wanted
+    note = f"{others[0].format_location(())}: the rest is ignored, because kind reads only the first document"
+    return replace(wanted, notes=(*wanted.notes, note))
 
 
 def settings_from_document(
@@ -44,9 +51,18 @@ def settings_from_document(
 
 def read_single_document(file: str) -> Document:
     """Return a file's only YAML document. Raises OSError, or ConfigFileError unless there is exactly one."""
-    found = parse_documents(file, read_text(file))
-    if not found:
-        raise ConfigFileError(f"{display_name(file)}: the file is empty")
-    if len(found) > 1:
-        raise ConfigFileError(f"{found[1].format_location(())}: expected one document, but a second one starts here")
-    return found[0]
+    first, *others = _read_documents(file)
+    _reject_further(others)
+    return first
+
+
+def _read_documents(file: str) -> list[Document]:
+    if found := parse_documents(file, read_text(file)):
+        return found
+    raise ConfigFileError(f"{display_name(file)}: the file is empty")
+
+
+def _reject_further(documents: list[Document]) -> None:
+    if documents:
+        where = documents[0].format_location(())
+        raise ConfigFileError(f"{where}: expected one document, but a second one starts here")

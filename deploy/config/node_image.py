@@ -2,15 +2,37 @@
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
+import os
 import re
+from pathlib import Path
 
 from argosy import versions
+from argosy.base.well_known import cache_dir
+from argosy.files import atomic_file
 
 
 def image_version(image: str) -> str:
-    """Return the version that an image's tag names, or an empty string unless it is one that Argosy emulates."""
+    """Return the version that an image was built from or that its tag names, or "" unless Argosy emulates it."""
     found = re.search(r"kindest/node:v?(\d+\.\d+)", image)
-    return found[1] if found and found[1] in versions.VERSIONS else ""
+    version = found[1] if found else ""
+    with contextlib.suppress(OSError):
+        version = _build_record(image).read_text()
+    return version if version in versions.VERSIONS else ""
+
+
+def record_build(image: str, version: str) -> None:
+    """Make an image's name select a version for this user, as if it had been built from that release."""
+    path = _build_record(image)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    atomic_file.write_unsynced(path, version.encode())
+
+
+def _build_record(image: str) -> Path:
+    has_tag = ":" in image.rpartition("/")[2]
+    name = image if has_tag else f"{image}:latest"
+    return Path(cache_dir(), "node-images", hashlib.sha256(os.fsencode(name)).hexdigest())
 
 
 def select_version(version: str, image: str) -> str:

@@ -22,6 +22,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from argosy.base.well_known import cache_dir
 from argosy.deploy.images import deb_layer, oci
 from argosy.deploy.images.apt import Apt, AptError, DebFile
 from argosy.deploy.images.builtin import busybox_path
@@ -99,17 +100,12 @@ def build_run_config(spec: PackageImageSpec) -> dict[str, Any]:
     return config
 
 
-def cache_dir() -> Path:
-    """Return Argosy's cache directory for this user, following the XDG Base Directory Specification."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "argosy"
-
-
 def build_image(spec: PackageImageSpec, cache: Path | None = None, apt_options: Sequence[str] = ()) -> Path:
     """Return the image's archive in `cache` (default: `cache_dir()`), building it if necessary.
 
     Raises ValueError for an invalid spec, AptError, FileNotFoundError without busybox-static, or OSError.
     """
-    cache = cache or cache_dir()
+    cache = cache or Path(cache_dir())
     name, config = normalize_image_name(spec.name), build_run_config(spec)
     if not spec.packages:
         raise ValueError("name at least one package")

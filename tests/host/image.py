@@ -17,10 +17,10 @@ import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
-from argosy.deploy.images.debian import cache_dir
+from argosy.base.well_known import cache_dir
 from tests.root import ROOT
 
-CACHE = cache_dir() / "test-host"
+CACHE = Path(cache_dir(), "test-host")
 SUITE = "trixie"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 PACKAGES = (

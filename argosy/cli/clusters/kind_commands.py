@@ -96,7 +96,7 @@ def parse_build_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("-v", "--verbosity")
     parser.add_argument("-q", "--quiet", action="store_true")
     parser.add_argument("--type", choices=["release"])
-    parser.add_argument("--image", default="")
+    parser.add_argument("--image", default="kindest/node:latest")
     parser.add_argument("source", nargs="?", default="")
     return parser.parse_intermixed_args(arguments)
 

@@ -191,13 +191,14 @@ def _load_images(given: Namespace) -> None:
 
 
 def _build_node_image(given: Namespace) -> None:
-    """Succeed if the image's name alone selects the release that was to be built. Raises UserError otherwise."""
-    version = node_image.image_version(given.image)
-    if not version or not re.fullmatch(rf"v?{re.escape(version)}\.\d+", given.source):
+    """Make the image's name select the release that was to be built. Raises UserError for any other source."""
+    found = re.fullmatch(r"v?(\d+\.\d+)\.\d+", given.source)
+    if not found or (version := found[1]) not in versions.VERSIONS:
         raise UserError(
-            "Argosy cannot build node images; it accepts only `build node-image vX.Y.Z --image kindest/node:vX.Y.Z` "
-            f"for the versions that it emulates: {', '.join(versions.VERSIONS)}"
+            "Argosy cannot build node images; it accepts only `build node-image vX.Y.Z` for the versions that it "
+            f"emulates: {', '.join(versions.VERSIONS)}"
         )
+    node_image.record_build(given.image, version)
     _log(given, f"No image was built, because Argosy emulates Kubernetes {version} for {given.image} without one.")
 
 

@@ -90,7 +90,10 @@ def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
 
 
 def remove_cluster_entries(file: str, cluster: str) -> bool:
-    """Remove a cluster's entries and return whether there were any. An emptied file is deleted unless symlinked."""
+    """Remove a cluster's entries and return whether there were any.
+
+    An emptied file is deleted, unless it is a symlink or had kind's context, because kind leaves the file.
+    """
     if not os.path.exists(file):
         return False
     with _lock(file):
@@ -102,7 +105,11 @@ def remove_cluster_entries(file: str, cluster: str) -> bool:
             existing[key] = [item for item in _items(existing, key) if item.get("name") not in names]
         if existing.get("current-context") in names:
             existing["current-context"] = ""
-        if os.path.islink(file) or any(existing[key] for key in NAMED_SECTIONS):
+        if (
+            os.path.islink(file)
+            or kind_context_name(cluster) in names
+            or any(existing[key] for key in NAMED_SECTIONS)
+        ):
             _write(file, existing)
         else:
             try:

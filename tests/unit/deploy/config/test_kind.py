@@ -430,3 +430,27 @@ def test_an_unavailable_proxy_mode_is_reported_at_its_patch(monkeypatch: pytest.
     monkeypatch.setattr("argosy.deploy.linux.ipvs_support.find_problem", lambda: "no IPVS")
     with pytest.raises(ConfigFileError, match=r"KubeProxyConfiguration\.mode: no IPVS"):
         read("kubeadmConfigPatches: ['{kind: KubeProxyConfiguration, mode: ipvs}']")
+
+
+def test_only_the_first_document_is_read_as_in_kind(tmp_path: Path) -> None:
+    path = tmp_path / "kind.yaml"
+    path.write_text(f"{HEAD}name: first\n---\nEOF\n")
+    wanted = file.load_settings(str(path))
+    assert wanted.name == "first"
+    assert wanted.notes == (f"{path} line 5: the rest is ignored, because kind reads only the first document",)
+
+
+def test_the_plugins_of_containerd_2_take_effect_or_are_reported() -> None:
+    wanted = read(
+        """
+        containerdConfigPatches:
+        - |-
+          [plugins."io.containerd.cri.v1.images".registry.mirrors."localhost:5001"]
+            endpoint = ["http://kind-registry:5000"]
+          [plugins."io.containerd.cri.v1.runtime"]
+            enable_cdi = true
+        """
+    )
+    assert "http://kind-registry:5000" in str(wanted.registries)
+    (note,) = wanted.notes
+    assert "io.containerd.cri.v1.runtime has no effect unless this machine has containerd 2" in note

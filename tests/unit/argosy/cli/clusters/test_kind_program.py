@@ -12,6 +12,7 @@ import pytest
 from argosy import yaml_io
 from argosy.cli.clusters import kind_program
 from argosy.cli.machines.kind_shim import kind_shim
+from argosy.deploy.config import node_image
 from argosy.deploy.lifecycle.credentials import kubeconfig
 
 
@@ -58,10 +59,22 @@ def test_messages_go_to_standard_error(
 
 
 @pytest.mark.parametrize(
-    ("source", "code"), [("1.35.4", 0), ("--type release v1.35.4", 0), ("v1.34.0", 1), ("./k8s", 1)]
+    ("source", "version"), [("1.35.4", "1.35"), ("--type release v1.34.0", "1.34"), ("v1.20.0", ""), ("./k8s", "")]
 )
-def test_only_an_emulated_release_needs_no_build(source: str, code: int) -> None:
-    assert kind_program.main(f"build node-image {source} --image=kindest/node:v1.35.4".split()) == code
+def test_only_an_emulated_release_needs_no_build(source: str, version: str, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    code = kind_program.main(f"build node-image {source} --image=localhost:5000/mine".split())
+    assert (code, node_image.image_version("localhost:5000/mine:latest")) == (0 if version else 1, version)
+    assert node_image.image_version("localhost:5000/mine:other") == ""
+
+
+@pytest.mark.parametrize(("names", "is_kept"), [(["argosy-a", "kind-a"], True), (["argosy-a"], False)])
+def test_an_emptied_kubeconfig_stays_as_with_kind(tmp_path: Path, names: list[str], is_kept: bool) -> None:
+    file = tmp_path / "config"
+    clusters = [{"name": name, "cluster": {"certificate-authority-data": "ours"}} for name in names]
+    file.write_bytes(yaml_io.dump({"clusters": clusters}))
+    kubeconfig.remove_cluster_entries(str(file), "a")
+    assert file.exists() == is_kept
 
 
 @pytest.mark.parametrize(("authority", "left"), [("ours", ["other"]), ("theirs", ["kind-a", "other"])])
