@@ -8,7 +8,6 @@ import contextlib
 from types import SimpleNamespace
 from typing import Any
 from unittest import mock
-from unittest import mock
 
 import aiohttp
 import orjson
