@@ -1,7 +1,7 @@
 """Hands jobs to the process that forks the runs (`argosy.explore.run`), and limits how many run at once.
 
-Most of a failing run's time is spent waiting for a retry that never comes. Such a run gives up its share of the CPUs,
-so that only memory limits the number of waiting runs.
+Most of a failing run's time is spent waiting for a retry that never comes. Such a run gives up the share of the CPUs
+that its operator does not use, so that mainly memory limits the number of waiting runs.
 """
 
 from __future__ import annotations
@@ -48,8 +48,14 @@ class Pool:
         self._queue: list[tuple[bool, int, asyncio.Future[None]]] = []
         self._tickets = itertools.count()
         self.running = 0
-        self.idle = 0
+        self._waiting: dict[asyncio.Future[None], float] = {}
+        """How much of an active run's CPU share each waiting run has given up, from 0 to 1."""
         self.finished = 0
+
+    @property
+    def idle(self) -> int:
+        """The number of runs that are only waiting."""
+        return len(self._waiting)
 
     async def run(
         self,
@@ -66,7 +72,6 @@ class Pool:
         """
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         heapq.heappush(self._queue, (not is_urgent, next(self._tickets), turn))
-        is_idle = False
         try:
             self._admit()
             await turn
@@ -80,19 +85,19 @@ class Pool:
                         self.finished += 1
                         await reader.read()  # The process has exited, so its ports are free.
                         return message
-                    self.idle = self.idle + (not is_idle)
-                    is_idle = True
+                    self._waiting[turn] = max(0.0, 1 - message.load * RUNS_PER_CPU)
                     if message.failure is not None:
                         on_suspicion(message.failure)
                     self._admit()
             return Outcome(error="the run's process was killed; the machine may be out of memory, so lower --jobs")
         finally:
             self.running -= turn.done() and not turn.cancelled()
-            self.idle -= is_idle
+            self._waiting.pop(turn, None)
             self._admit()
 
     def _admit(self) -> None:
-        while self._queue and self.running < self.max_runs and self.running - self.idle < self._max_active:
+        limit = min(self.max_runs, self._max_active + int(sum(self._waiting.values())))
+        while self._queue and self.running < limit:
             turn = heapq.heappop(self._queue)[2]
             if not turn.done():
                 self.running += 1

@@ -27,7 +27,6 @@ from argosy.base.descriptors import wait_readable
 from argosy.base.errors import describe_error
 from argosy.daemon import fast_imports, process_memory
 from argosy.deploy.linux import children
-from argosy.explore.core.findings import Failure
 from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
 from argosy.objects.errors import ApiError
 
@@ -229,19 +228,12 @@ def _become_run(connection: socket.socket, directory: str, job: Job, template: T
 async def _perform(job: Job, sandbox: Sandbox, connection: socket.socket) -> None:
     from argosy.explore.run import run
 
-    sent: list[Waiting] = []
-
-    def report_idle(failure: Failure | None) -> None:
-        if not sent or (failure is not None and sent[-1].failure is None):
-            sent.append(Waiting(failure))
-            _send(connection, sent[-1])
-
     def cancel() -> None:
         loop.remove_reader(connection.fileno())
         task.cancel()
 
     loop = asyncio.get_running_loop()
-    task = asyncio.create_task(run.perform(job, sandbox, report_idle))
+    task = asyncio.create_task(run.perform(job, sandbox, lambda message: _send(connection, message)))
     loop.add_reader(connection.fileno(), cancel)  # The explorer sends nothing more, so this means that it hung up.
     outcome = await task
     loop.remove_reader(connection.fileno())

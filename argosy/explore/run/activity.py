@@ -52,6 +52,8 @@ class Activity:
         """The time without any attempt to write."""
         self.pauses: list[tuple[float, set[Change]]] = []
         """The changes that came after a silence, with its length."""
+        self.is_busy = False
+        """Whether the operator was computing or waiting for a response at the last tick."""
         self._was_unfinished = False
         self._cpu_s = 0.0
 
@@ -82,9 +84,9 @@ class Activity:
         version = self._objects.version
         changes = self._objects.refresh()
         is_computing = any(program.is_busy() for program in self._operators)
-        is_busy = is_computing or tracer.in_flight.total() > 0
+        self.is_busy = is_computing or tracer.in_flight.total() > 0
         tick_s = min(RealClock.monotonic() - began_s, 1.5 * interval_s)
-        passed_s = tick_s * (BUSY_WEIGHT if is_busy else 1)
+        passed_s = tick_s * (BUSY_WEIGHT if self.is_busy else 1)
         if is_computing:
             # Otherwise an operator that a loaded machine barely runs would seem to have finished its work.
             passed_s = min(passed_s, max(self._take_cpu_s(), tick_s * STARVED_WEIGHT))
@@ -92,7 +94,7 @@ class Activity:
             self.pauses.append((self.unchanged_s, changes))
         if changes:
             self._was_unfinished = self._objects.count_unfinished() > 0
-        is_active = is_busy or tracer.requests != self._requests or version != self._objects.version
+        is_active = self.is_busy or tracer.requests != self._requests or version != self._objects.version
         self.elapsed_s += passed_s
         self.quiet_s = 0.0 if is_active else self.quiet_s + passed_s
         self.unchanged_s = 0.0 if changes else self.unchanged_s + passed_s

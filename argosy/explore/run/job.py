@@ -56,12 +56,12 @@ class Job(Struct, kw_only=True):
 
 
 class Waiting(Struct, tag=True):
-    """A message from a run's process saying that it is only waiting and uses almost no CPU.
-
-    `failure` is what the run will report if nothing changes.
-    """
+    """A message from a run's process saying that it is only waiting. It is repeated when the load changes."""
 
     failure: Failure | None = None
+    """What the run will report if nothing changes. Only one message has it."""
+    load: float = 0.0
+    """The share of the time in which the operator needs a CPU, because it polls or is in a busy loop."""
 
 
 class Outcome(Struct, tag=True):

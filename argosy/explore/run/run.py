@@ -25,7 +25,7 @@ from argosy.explore.run.api import POLL_S, Api
 from argosy.explore.run.checks.branch import Branch
 from argosy.explore.run.checks.takeover import Takeover
 from argosy.explore.run.injection import Injection
-from argosy.explore.run.job import Job, Outcome
+from argosy.explore.run.job import Job, Outcome, Waiting
 from argosy.explore.run.launch import add_operator
 from argosy.explore.run.programs import Program
 from argosy.explore.run.recording import save_recording
@@ -33,6 +33,7 @@ from argosy.explore.run.sandbox import SCENARIO_USER, Sandbox
 from argosy.explore.run.settling import Settling
 from argosy.explore.run.steps import Steps
 from argosy.explore.run.test_link import TestLink
+from argosy.explore.run.waiting import WaitingReporter
 from argosy.explore.run.world import RunFailed, RunFinished, World
 from argosy.explore.settings import PATIENCE_S, Action, Assertion, SetupError
 
@@ -51,17 +52,17 @@ def load_baseline(path: str, *ignored: str) -> Baseline | None:
     return Baseline(msgspec.json.decode(Path(path).read_bytes(), type=list[Trace]), ignored) if path else None
 
 
-async def perform(job: Job, sandbox: Sandbox, report_idle: Callable[[Failure | None], None]) -> Outcome:
+async def perform(job: Job, sandbox: Sandbox, send: Callable[[Waiting], None]) -> Outcome:
     """Run the scenario once as `job` describes, on an unused cluster, and return the outcome.
 
-    `report_idle` is called while the run is only waiting. The operator and scripts are killed before this returns or
+    `send` is called while the run is only waiting. The operator and scripts are killed before this returns or
     is cancelled.
     """
     baseline = load_baseline(job.baseline_file, *job.settings.ignored)
     trace = Trace(restless=set(baseline.restless if baseline else job.restless))
     world = World(sandbox, await sandbox.start(), trace)
     try:
-        return await _Run(world, job, baseline, report_idle).perform()
+        return await _Run(world, job, baseline, WaitingReporter(send)).perform()
     except UserError as error:
         return Outcome(error=describe_error(error))
     finally:
@@ -86,21 +87,20 @@ async def _stop_programs(world: World) -> None:
 
 
 class _Run:
-    def __init__(
-        self, world: World, job: Job, baseline: Baseline | None, report_idle: Callable[[Failure | None], None]
-    ) -> None:
+    def __init__(self, world: World, job: Job, baseline: Baseline | None, waiting: WaitingReporter) -> None:
+        self._waiting = waiting
         self._world = world
         self._job = job
         self._baseline = baseline
         self._injection = Injection(world, job.point)
         self.tasks = asyncio.TaskGroup()
-        settling = Settling(world, job, self._injection, report_idle)
+        settling = Settling(world, job, self._injection, waiting.report_idle)
         self._is_upgrade = job.point is not None and job.point.fault == "upgrade"
         # The previous version need not reach the same states.
         self._steps = Steps(world, job, None if self._is_upgrade else baseline, self._injection, settling, self.tasks)
         self._takeover: Takeover | None = None
         if baseline is not None and job.point is not None and not job.point.is_injected:
-            branch = Branch(world, job, job.point, baseline, settling, report_idle)
+            branch = Branch(world, job, job.point, baseline, settling, waiting.report_idle)
             self._takeover = Takeover(branch, self.tasks, self._injection.note_firing)
             self._steps.between_steps = self._takeover.between_steps
         self._scenario_api = Api(world.pipeline, SCENARIO_USER)
@@ -192,6 +192,7 @@ class _Run:
         world = self._world
         while True:
             await world.activity.tick()
+            self._waiting.on_tick(is_busy=world.activity.is_busy)
             await self._injection.on_tick()
             self._steps.on_tick()
             for program in () if self._takeover and self._takeover.branch.allows_exit else world.operators:
