@@ -2,7 +2,8 @@
 
 Declare a field with `option(default, help)`; without a default the flag is required. The supported types are str,
 int, float, bool (`--flag`, `--no-flag` or Go's `--flag=false`), tuple[str, ...] (comma-separated), and any type with
-its own `read` function. A `repeated` flag is passed once for each value of its tuple.
+its own `read` function. A `repeated` flag is passed once for each value of its tuple. A float whose name or help says
+that it is in seconds also takes a duration such as `1m30s`.
 
 A flag lists the flags that it `needs`, and the process does not start without them: an incomplete set of TLS files
 must never result in plain text. Every process also accepts `--fault-controls` (argosy.daemon.fault_controls), and
@@ -12,6 +13,7 @@ must never result in plain text. Every process also accepts `--fault-controls` (
 from __future__ import annotations
 
 import argparse
+import contextlib
 import dataclasses
 import math
 import sys
@@ -67,6 +69,12 @@ def parse_seconds(text: str) -> float:
     return found
 
 
+def _parse_signed_seconds(text: str) -> float:
+    with contextlib.suppress(ValueError):
+        return float(text)
+    return parse_seconds(text)
+
+
 def choice_parser(*choices: str) -> Callable[[str], str]:
     """Return a flag parser that accepts one of `choices`, ignoring case, and returns it as spelled in `choices`."""
 
@@ -107,7 +115,9 @@ def build_parser(config: type[object], program: str, description: str) -> argpar
         required = item.default is dataclasses.MISSING and item.default_factory is dataclasses.MISSING
         text = item.metadata.get("help", "")
         default = None if required else item.default
-        read = _with_argparse_errors(item.metadata["read"]) if item.metadata.get("read") else None
+        is_seconds = hint is float and (item.name.endswith("_s") or "seconds" in text)
+        reader = item.metadata.get("read") or (_parse_signed_seconds if is_seconds else None)
+        read = _with_argparse_errors(reader) if reader else None
         if hint is bool:
             result.add_argument(flag, action=argparse.BooleanOptionalAction, default=default, help=text)
         elif item.metadata.get("repeated"):

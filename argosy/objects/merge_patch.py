@@ -8,7 +8,10 @@ from argosy.objects.types import JsonObject
 
 
 def create_merge_patch(old: JsonObject, new: JsonObject) -> JsonObject:
-    """Return the patch that turns `old` into `new`. A null field counts as missing, because no patch can set one."""
+    """Return the patch that turns `old` into `new`.
+
+    A null field counts as missing, because no patch can set one. As in Python, true equals 1.
+    """
     patch: JsonObject = {key: None for key, value in old.items() if value is not None and new.get(key) is None}
     for key, value in new.items():
         before = old.get(key)

@@ -108,7 +108,9 @@ def partition() -> JsonObject:
 
 def delay(
     by: pod_io.ByOption,
-    jitter: Annotated[str, typer.Option(help="Random variation of the delay, such as 10ms.")] = "",
+    jitter: Annotated[
+        str, typer.Option(callback=pod_io.to_go_duration, help="Random variation of the delay, such as 10ms.")
+    ] = "",
 ) -> JsonObject:
     """Add network latency to pods."""
     return {"delay": {"latency": by, **({"jitter": jitter} if jitter else {})}}

@@ -2,13 +2,28 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import Annotated, Any
 
 import typer
 
+from argosy.objects import durations
 from argosy.objects.types import JsonObject
 
-ByOption = Annotated[str, typer.Option("--by", "--delay", help="Delay to add, such as 100ms.")]
+
+def to_go_duration(text: str) -> str:
+    """Convert a duration such as `1 sec` to the Go syntax of a PodFault. The API server rejects any other text."""
+    with contextlib.suppress(ValueError):
+        durations.parse_go_duration(text)
+        return text
+    with contextlib.suppress(ValueError):
+        return durations.format_go_duration(durations.parse_duration(text))
+    return text
+
+
+ByOption = Annotated[
+    str, typer.Option("--by", "--delay", callback=to_go_duration, help="Delay to add, such as 100ms.")
+]
 VolumeOption = Annotated[
     str, typer.Option("--volume-path", "--volume", help="Path at which the container mounts the volume.")
 ]

@@ -33,7 +33,11 @@ class DryRun:
         ("io-error --volume-path /d --errno enospc", {"volume_path": "/d", "errno": 28}, "ioError errno 28 on /d"),
         ("fill-disk --volume-path /d -c db", {"volume_path": "/d", "containers": "db"}, "diskFull on /d"),
         ("http-abort --port 80 --direction egress", {"port": 80, "direction": "EGRESS"}, "outgoing requests"),
-        ("http-delay --port 80 --by 5ms --percent 10", {"port": 80, "delay_ms": 5, "percent": 10}, "port 80 (10%)"),
+        (
+            "http-delay --port 80 --by 5millis --percent 10",
+            {"port": 80, "delay_ms": 5, "percent": 10},
+            "port 80 (10%)",
+        ),
         (
             "http-status --port 80 --status 429 --code 200 --body '' --set-header 'A: b:c' --request-header D:e",
             {
