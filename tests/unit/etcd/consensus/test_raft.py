@@ -159,6 +159,10 @@ async def test_append_needs_a_matching_entry() -> None:
         assert member.terms == [1, 2, 2] and member.applied == []
     await member.receive("c", AppendEntries(3, 1, [entry(3, 3)], 2, 1))
     assert member.terms == [1, 3]
+    for previous, term in ((3, 2), (4, 3)):  # From the known leader, these reach the fast path.
+        (response,) = await member.receive("c", AppendEntries(3, 1, [entry(previous + 1, 3)], previous, term))
+        assert isinstance(response, NextNodeIdx) and not response.success
+        assert member.terms == [1, 3]
 
 
 @scene(virtual_time)
@@ -248,6 +252,9 @@ async def send_snapshot(member: Member, *, index: int) -> None:
 async def test_snapshot_never_undoes_applied_entries() -> None:
     member = await follower()
     await member.receive("b", AppendEntries(2, 4, [], 4, 2))
+    await send_snapshot(member, index=3)
+    assert member.raft.applied_index == member.wal.last_index == 4
+    member.wal.drop_first(3)  # After a compaction, the log no longer shows that it covers the snapshot.
     await send_snapshot(member, index=3)
     assert member.raft.applied_index == member.wal.last_index == 4
 

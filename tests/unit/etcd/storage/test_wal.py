@@ -102,14 +102,15 @@ def test_a_long_log_is_read_in_pieces() -> None:
     assert [index for _, index, _ in wal[5:]] == [6, 7]
 
 
-def test_committed_entries_are_never_truncated() -> None:
+@pytest.mark.parametrize("first_index", [4, 8])
+def test_committed_entries_are_never_truncated(first_index: int) -> None:
     wal = open_wal(SimDisk())
     fill(wal, 1, 10)
     failures: list[BaseException] = []
     wal.on_failure = failures.append
     wal.get_commit_index = lambda: 8
     with pytest.raises(WalFailed):
-        wal.deleteEntriesFrom(3)
+        wal.deleteEntriesFrom(first_index - wal.first_index)
     assert wal.last_index == 9 and failures
 
 
