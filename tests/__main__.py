@@ -73,6 +73,13 @@ class PytestSession(LabeledProcess):
         shutil.rmtree(self._cache, ignore_errors=True)
         super().__init__(name, (*(NICE_COMMAND if name in LOW_PRIORITY_SESSIONS else ()), *command), output)
 
+    def wait(self) -> int:
+        """Like `LabeledProcess.wait`, but a session fails if a test ends its process, even with the code 0."""
+        if (code := super().wait()) == 0 and not (self._cache / "cpu-times.txt").exists():
+            self.print_line("pytest exited before it had finished")
+            return 1
+        return code
+
     def failed_tests(self) -> list[str]:
         """Return the node IDs of the tests that failed in the last run."""
         try:

@@ -8,7 +8,7 @@ from collections.abc import Collection
 
 import pytest
 
-from tests import targets
+from tests import features, targets
 
 SOAK_ONLY_MARKERS = frozenset({"soak", "upstream"})
 SOAK_MARKERS = SOAK_ONLY_MARKERS | {"seeds", "hypothesis"}
@@ -22,6 +22,18 @@ def _file(item: pytest.Item) -> str:
     return item.nodeid.partition("::")[0]
 
 
+def _function(node_id: str) -> str:
+    return node_id.partition("[")[0]
+
+
+def _check_feature_tests(items: list[pytest.Item]) -> None:
+    """Raise UsageError if `make test` runs no case of a test that stands for a feature."""
+    named = [item for item in items if _function(item.nodeid) in features.list_named_tests()]
+    running = {_function(item.nodeid) for item in named if not _markers(item) & {*SOAK_ONLY_MARKERS, "skip", "xfail"}}
+    if missing := sorted({_function(item.nodeid) for item in named} - running):
+        raise pytest.UsageError(f"`make test` does not run {missing[0]}; name another in tests/e2e/features.yaml")
+
+
 def _soak_group(item: pytest.Item) -> targets.SoakGroup | None:
     """Return the group that runs a test, or None if `make soak` would only repeat what `make test` does."""
     markers = _markers(item)
@@ -33,7 +45,7 @@ def _soak_group(item: pytest.Item) -> targets.SoakGroup | None:
 
 
 class Selection:
-    """Deselects tests, and says in the summary what was left out for lack of root."""
+    """Deselects tests, and says in the summary what was left out for lack of root, and which features' tests skip."""
 
     def __init__(self, shard: str | None, *, is_soaking: bool) -> None:
         if shard and not is_soaking:
@@ -41,9 +53,24 @@ class Selection:
         self._shard = shard
         self._is_soaking = is_soaking
         self._needing_root: Counter[str] = Counter()
+        self._passed: set[str] = set()
+        self._skipped: set[str] = set()
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.passed and report.when == "call":
+            self._passed.add(_function(report.nodeid))
+        elif report.skipped:
+            self._skipped.add(_function(report.nodeid))
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self._shard and self._skipped and not self._passed and session.exitstatus == pytest.ExitCode.OK:
+            session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED  # A shard that only skips has tested nothing.
 
     @pytest.hookimpl(trylast=True)  # Other plugins add markers first.
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
+        # A selection by name may leave only a test's soak cases.
+        if not self._is_soaking and not config.getoption("keyword") and not any("[" in each for each in config.args):
+            _check_feature_tests(items)
         for item in items:
             if "upstream" in _markers(item) and not item.nodeid.startswith(targets.UPSTREAM_GROUP.paths):
                 raise pytest.UsageError(f"{item.nodeid} belongs to no target; see UPSTREAM_GROUP in tests/targets.py")
@@ -65,3 +92,5 @@ class Selection:
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         for path, count in sorted(self._needing_root.items()):
             terminalreporter.write_line(f"Left out because they need root: {count} of the tests in {path}")
+        for test in sorted((self._skipped - self._passed) & features.list_named_tests()):
+            terminalreporter.write_line(f"A feature is untested on this machine, because its test skips: {test}")

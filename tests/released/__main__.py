@@ -1,12 +1,13 @@
 """Writes the snapshot for the version in pyproject.toml. Run `python -m tests.released` once for each release."""
 
 from argosy.deploy.tools.python_api import INTERNAL_MEMBERS
-from tests.released import command_line, json_output, pytest_plugin, python_names, snapshot
+from tests.released import command_line, environment, json_output, pytest_plugin, python_names, snapshot
 
 interface = {
     **python_names.describe(INTERNAL_MEMBERS),
     **pytest_plugin.describe(),
     **command_line.describe(),
+    **environment.describe(),
     **json_output.describe(),
 }
 print(f"Wrote {snapshot.write(interface)}.")

@@ -1,7 +1,8 @@
 """Describes the keys of the commands' JSON output.
 
 Many keys appear only in rare states of a cluster, so they are read from the code that produces them: the fields of a
-record, or the literal keys that a function writes. Update `PRODUCERS` when such code moves.
+record, or the literal keys that a function writes. Update `PRODUCERS` when such code moves. That a
+command prints what its producers build is left to the command's own tests.
 """
 
 import ast

@@ -47,6 +47,8 @@ def find_breaks(released: Interface, current: Interface) -> list[str]:
             breaks += [f"{subject}: {text}" for text in _compare_parameters(words, current[subject])]
         else:
             breaks += [f"{subject}: {word} was removed" for word in words if word not in current[subject]]
+            methods = (f"{subject}.{word}()" for word in words)
+            breaks += [f"{name} was an attribute" for name in methods if name in current and name not in released]
     return breaks
 
 

@@ -1,5 +1,6 @@
 """The lock file agrees with pyproject.toml, and each make target installs only what it needs."""
 
+import contextlib
 import importlib.metadata
 import os
 import shutil
@@ -22,10 +23,14 @@ def read_pins(required_by: str = "") -> list[tuple[str, str]]:
     return [(name, version) for name, version in (line.split()[0].split("==") for line in lines)]
 
 
-def test_lock_file_pins_what_pyproject_requires() -> None:
+def read_direct_requirements() -> list[Requirement]:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     groups = [project["dependencies"], *project["optional-dependencies"].values()]
-    required = [Requirement(text) for group in groups for text in group if not text.startswith("argosy[")]
+    return [Requirement(text) for group in groups for text in group if not text.startswith("argosy[")]
+
+
+def test_lock_file_pins_what_pyproject_requires() -> None:
+    required = read_direct_requirements()
     pins = read_pins(required_by="argosy (pyproject.toml)")
     assert {name for name, _ in pins} == {canonicalize_name(each.name) for each in required}, "run `make lock`"
     for each in required:
@@ -34,16 +39,26 @@ def test_lock_file_pins_what_pyproject_requires() -> None:
 
 
 def test_lock_file_pins_indirect_requirements() -> None:
-    pins = set(read_pins())
-    required = {
-        canonicalize_name(each.name)
-        for metadata in (distribution.metadata for distribution in importlib.metadata.distributions())
-        if (canonicalize_name(metadata["Name"]), metadata["Version"]) in pins
-        for each in map(Requirement, metadata.get_all("Requires-Dist", []))
-        if each.marker is None
-    }
-    assert required
-    assert required <= {name for name, _ in pins}, "run `make lock`"
+    """Follow the requirements, with their extras, through the packages that are installed."""
+    pins = read_pins()
+    waiting = read_direct_requirements()
+    seen = set()
+    while waiting:
+        each = waiting.pop()
+        if each in seen:
+            continue
+        seen.add(each)
+        versions = [version for name, version in pins if name == canonicalize_name(each.name)]
+        assert list(each.specifier.filter(versions, prereleases=True)), f"{each}: run `make lock`"
+        with contextlib.suppress(importlib.metadata.PackageNotFoundError):
+            if (installed := importlib.metadata.distribution(each.name)).version in versions:
+                waiting += [
+                    inner
+                    for inner in map(Requirement, installed.requires or ())
+                    if not inner.marker
+                    or any(inner.marker.evaluate({"extra": extra}) for extra in ("", *each.extras))
+                ]
+    assert len(seen) > len(read_direct_requirements())
 
 
 def test_lock_file_names_no_registry() -> None:

@@ -21,6 +21,7 @@ from tests.root import ROOT
 
 NOT_IN_THE_REPOSITORY = {
     *("a/b/c.py", "a/b/test_c.py", "a/test_b.py", "deploy/coredns"),
+    *("argosy/CLUSTER/NODE", ".github/workflows/cluster.yaml", "tests/stored/format-NUMBER.tar.xz"),
     *("images/loaded/", "pki/", "registry/", "unfinished/", "examples/sdk/website.tar"),
 }
 """Placeholders, Kubernetes objects and files created at run time that look like the repository's paths."""
@@ -33,7 +34,9 @@ FOREIGN_NAMES = {
 CONTRIBUTOR_PAGES = ("docs/internals/", "ARCHITECTURE.md", "CONTRIBUTING.md")
 API_PAGES = ("docs/sdk/", "docs/reference/python")
 CLASS = re.compile(r"\nclass (\w+)(\([^:]*\))?:.*((?:\n(?: .*)?(?=\n))*)")
-OWN_PATH = re.compile(r"(argosy|control_plane|deploy|docs|etcd|node_agent|proto|tests)/[a-z0-9_./-]*")
+OWN_PATH = re.compile(
+    r"(\.github/workflows|argosy|control_plane|deploy|docs|etcd|node_agent|proto|templates|tests)/[\w./-]*"
+)
 
 
 class Sources:
@@ -81,6 +84,10 @@ def can_import(name: str) -> bool:
 def exists(page: str, span: str) -> bool:
     """Return False if a code span names something of Argosy's that does not exist."""
     is_for_contributors = page.startswith(CONTRIBUTOR_PAGES)
+    if test := re.fullmatch(r"(tests/\S+\.py)::(\w+)", span):
+        return sources().has_path(test[1]) and f"def {test[2]}(" in (ROOT / test[1]).read_text()
+    if is_for_contributors and (target := re.match(r"make ([a-z-]+)", span)):
+        return bool(re.search(rf"(?m)^([a-z-]+ )*{target[1]}( [a-z-]+)*:", (ROOT / "Makefile").read_text()))
     if OWN_PATH.fullmatch(span) or (is_for_contributors and re.fullmatch(r"\w[\w/]*(/|\.py)", span)):
         return span in NOT_IN_THE_REPOSITORY or sources().has_path(span)
     name = span.partition("(")[0]
@@ -88,7 +95,7 @@ def exists(page: str, span: str) -> bool:
         return True
     if name.startswith("argosy.") and not re.match(r"argosy\.(dev|v1|pth|ya?ml|toml)\b", name):
         return can_import(name)
-    if member := re.fullmatch(r"([A-Z][a-z]\w*)\.([a-z_]+|[A-Z_]+)", name):
+    if member := re.fullmatch(r"([A-Z][a-z]\w*)\.([a-z_]\w*|[A-Z_]+)", name):
         return sources().has_member(*member.groups())
     if is_for_contributors and name[0].isupper() and "." not in name:
         return name in sources().defined
@@ -107,13 +114,16 @@ def stale_names(page: str, text: str) -> Iterator[str]:
     for path in re.findall(r"(?<![\w/])examples/[\w./-]*\w", text):
         if path not in NOT_IN_THE_REPOSITORY and not sources().has_path(f"deploy/{path}"):
             yield path
+    for path in re.findall(r"FILE=\"?(tests/[\w./-]*)", text):
+        if not sources().has_path(path):
+            yield path
     for module in re.findall(r"python3? -m ((?:argosy|control_plane|deploy|etcd|node_agent|tests)[\w.]*)", text):
         path = ROOT.joinpath(*module.split("."))
         is_program = path.with_suffix(".py").exists() or (path / "__main__.py").exists()
         if not is_program or not module.startswith(("argosy", "tests")):
             yield module
-    for module, names in re.findall(r"from (argosy[\w.]*) import (\w+(?:, \w+)*)", text):
-        for name in names.split(", "):
+    for module, names in re.findall(r"from (argosy[\w.]*) import (\([^)]*\)|\w+(?:, \w+)*)", text):
+        for name in re.findall(r"\w+", names):
             if module not in (*PUBLIC_MODULES, "argosy.typed") or not can_import(f"{module}:{name}"):
                 yield f"{module}.{name}"
 
@@ -133,6 +143,13 @@ def test_everything_that_the_manual_names_exists() -> None:
     [
         "`Trust.authenticate`",
         "`Machine.uses_extended_commands`",
+        "`RaftGuard.setCurrentTerm`",
+        "`tests/unit/test_features.py::test_missing`",
+        "`.github/workflows/missing.yml`",
+        "`docs/Missing.md`",
+        "`make missing`",
+        "make unit FILE=tests/unit/missing",
+        "from argosy import (\n    Missing,\n)",
         "`Whether`",
         "`no_such_function(x)`",
         "`argosy.chaos.Missing`",

@@ -1,4 +1,4 @@
-"""Nothing that a release offered is removed: Python names, the pytest plugin, commands, flags and JSON keys."""
+"""Nothing that a release offered is removed: Python names, fixtures, commands, flags, variables and JSON keys."""
 
 import re
 from types import ModuleType
@@ -6,10 +6,16 @@ from types import ModuleType
 import pytest
 from packaging.version import Version
 
-from tests.released import command_line, json_output, pytest_plugin, python_names, snapshot
+from tests.released import command_line, environment, json_output, pytest_plugin, python_names, snapshot
 from tests.root import ROOT
 
-PARTS = {"python": python_names, "pytest": pytest_plugin, "command": command_line, "json": json_output}
+PARTS = {
+    "python": python_names,
+    "pytest": pytest_plugin,
+    "command": command_line,
+    "json": json_output,
+    "environment": environment,
+}
 
 
 @pytest.mark.parametrize(("prefix", "part"), PARTS.items(), ids=PARTS)
@@ -62,3 +68,7 @@ def test_a_signature_may_only_accept_more_calls(old: str, new: str, expected: st
 def test_removed_subjects_and_words_are_reported_and_added_ones_are_not() -> None:
     breaks = snapshot.find_breaks({"a": ["x", "y"], "b": []}, {"a": ["z", "x"], "c": []})
     assert breaks == ["a: y was removed", "b was removed"]
+
+
+def test_an_attribute_must_not_become_a_method() -> None:
+    assert snapshot.find_breaks({"A": ["idle"]}, {"A": ["idle"], "A.idle()": []}) == ["A.idle() was an attribute"]

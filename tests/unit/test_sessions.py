@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.features import list_named_tests
 from tests.root import ROOT
 from tests.targets import SESSIONS, SOAK_GROUPS, find_soak_group
 
@@ -32,6 +33,14 @@ def test_every_test_is_in_one_session_and_one_soak_group() -> None:
         assert markers in (["apart", "not apart"], [""]), path
         assert find_soak_group(str(path)), f"{path} is in no shard of `make soak`; add it in tests/targets.py"
     assert [path for group in SOAK_GROUPS for path in group.paths if not (ROOT / path).exists()] == []
+
+
+def test_no_test_is_in_a_file_that_pytest_does_not_collect() -> None:
+    run_by_other_tests = (":!deploy/examples", ":!tests/page/operators", ":!tests/page/shop.py")
+    command = ["git", "grep", "--untracked", "-lE", r"^(async )?def test_", "--", "*.py", *run_by_other_tests]
+    files = subprocess.check_output(command, cwd=ROOT, text=True).splitlines()
+    assert len(files) > 100
+    assert [file for file in files if not re.fullmatch(r"tests/(.*/)?test_\w+\.py", file)] == []
 
 
 def build_runner_command(folder: Path, checks: tuple[str, ...] = (), **sessions: list[str]) -> list[str]:
@@ -72,6 +81,37 @@ def test_a_test_that_fails_once_fails_the_run(tmp_path: Path) -> None:
     done = run_sessions(tmp_path, shaky=["pass", FAILS_ONCE])
     assert done.returncode == 1
     assert "shaky | FAILED test_shaky.py::test_1\nshaky | failed, exit code 1\n" in done.stdout
+
+
+def test_a_test_that_ends_its_session_fails_the_run(tmp_path: Path) -> None:
+    done = run_sessions(tmp_path, cut=["__import__('os')._exit(0)"])
+    assert (done.returncode, "pytest exited before it had finished" in done.stdout) == (1, True)
+
+
+def run_as_test(root: Path, node_id: str, source: str, *flags: str, **environment: str) -> tuple[int, str]:
+    """Run a module in place of the one that `node_id` names, and return the exit code and output."""
+    file, _, name = node_id.partition("::")
+    (root / file).parent.mkdir(parents=True, exist_ok=True)
+    (root / file).write_text(f"import pytest\n{source}\ndef {name}(): pass\n")
+    command = [sys.executable, "-m", "pytest", root / file, "-c", "pyproject.toml", "--rootdir", root, *flags]
+    environment = ENVIRONMENT | {"SOAK": ""} | environment
+    command.append("-ptests.conftest")
+    done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
+    return done.returncode, done.stdout + done.stderr
+
+
+def test_a_feature_whose_test_does_not_run_is_reported(tmp_path: Path) -> None:
+    test = min(list_named_tests())
+    code, output = run_as_test(tmp_path, test, "slow = pytest.mark.soak\n@slow")
+    assert (code, f"`make test` does not run {test}" in output) == (pytest.ExitCode.USAGE_ERROR, True)
+    code, output = run_as_test(tmp_path, test, "@pytest.mark.skipif(True, reason='absent')")
+    assert (code, f"because its test skips: {test}" in output) == (0, True)
+
+
+def test_a_shard_that_only_skips_fails(tmp_path: Path) -> None:
+    source = "@pytest.mark.soak\n@pytest.mark.skip"
+    code, output = run_as_test(tmp_path, "tests/unit/etcd/test_a.py::test_a", source, "--shard=etcd-1", SOAK="1")
+    assert (code, "1 skipped" in output) == (pytest.ExitCode.NO_TESTS_COLLECTED, True)
 
 
 def test_cpu_time_includes_daemons(tmp_path: Path) -> None:

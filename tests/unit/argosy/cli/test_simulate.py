@@ -1,12 +1,15 @@
 """Tests `argosy simulate` from its flags to its reports and exit code."""
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
 from argosy.cli.app import build_app
+from tests.released import snapshot
 from tests.unit.argosy.simulation.inputs.samples import deployment, write
 
 RUN = ("simulate", "-f", "app.yaml", "--load", "load.csv", "--model", "model.yaml", "--hours", "1m", "--nodes", "1")
@@ -26,9 +29,14 @@ def invoke(*arguments: str):
 
 
 def test_a_comparison_fails_for_the_variant_that_breaks_an_assertion() -> None:
-    done = invoke("--compare", "fast.yaml", "--assert", "lost<0.1%", "--json", "--recording", "out/run.rec")
-    assert done.exit_code == 1, done.stderr
-    assert [variant["name"] for variant in json.loads(done.stdout)["variants"]] == ["base", "fast"]
+    flags = ("--sensitivity=off", "--compare=fast.yaml", "--assert=lost<0.1%", "--json", "--recording=out/run.rec")
+    command = [sys.executable, "-m", "argosy.cli", *RUN, *flags]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 1, done.stderr
+    variants = json.loads(done.stdout)["variants"]
+    assert [variant["name"] for variant in variants] == ["base", "fast"]
+    released = snapshot.read("0.4.0")["json simulate .variants"]
+    assert {key.split(".")[1] for key in released if key.startswith("runs.")} <= variants[0]["runs"][0].keys()
     assert "The load of web has a peak of 200/s and a mean of 200/s." in done.stderr
     # A pod with a limit of 500m and an idle use of 5m serves 99 requests of 5ms per second.
     assert done.stderr.endswith("\nargosy: --assert lost<0.1% failed for base: it was 50.5%\n")
