@@ -25,7 +25,8 @@ MAX_REQUEST_LINE_BYTES: Final = 1 << 20
 """The request size that Go servers accept, including upstream's. It is large because exec has its command in the URL.
 """
 MAX_ERROR_BYTES: Final = 64 << 10
-_STATUS_LINE: Final = re.compile(r"HTTP/\d\.\d +(\d{3})(?: |$)", re.ASCII)
+_STATUS_LINE: Final = re.compile(r"HTTP/(\d\.\d) +(\d{3})(?: |$)", re.ASCII)
+_CHUNK_SIZE: Final = re.compile(rb"([0-9a-fA-F]{1,16})[ \t]*(?:;.*)?\r\n", re.DOTALL)
 
 HeaderList = Sequence[tuple[str, str]]
 Body = bytes | AsyncIterator[bytes]
@@ -119,10 +120,10 @@ class Response:
                 async for chunk in self._read_chunks():
                     yield chunk
                 self._finished = True
-            elif length := self.header("content-length"):
-                left = int(length)
-                if left < 0:
-                    raise ValueError(f"bad Content-Length {length}")
+            elif lengths := {value for name, value in self.headers if name == "content-length"}:
+                if len(lengths) > 1 or not min(lengths).isdecimal():
+                    raise ValueError(f"bad Content-Length {', '.join(sorted(lengths))!r}")
+                left = int(min(lengths))
                 while left > 0:
                     data = await self._reader.read(min(left, CHUNK_BYTES))
                     if not data:
@@ -139,8 +140,9 @@ class Response:
 
     async def _read_chunks(self) -> AsyncIterator[bytes]:
         while True:
-            size = int((await self._reader.readuntil(b"\r\n")).split(b";")[0], 16)
-            if size == 0:
+            if not (found := _CHUNK_SIZE.fullmatch(await self._reader.readuntil(b"\r\n"))):
+                raise ValueError("invalid chunk length")
+            if (size := int(found[1], 16)) == 0:
                 while (await self._reader.readuntil(b"\r\n")) != b"\r\n":
                     pass
                 return
@@ -150,7 +152,8 @@ class Response:
                     raise HttpFailure("unexpected EOF")
                 size -= len(data)
                 yield data
-            await self._reader.readexactly(2)
+            if await self._reader.readexactly(2) != b"\r\n":
+                raise ValueError("a chunk is longer than its length")
 
     async def read(self, max_bytes: int) -> bytes:
         """Read the whole body. Raises HttpFailure if it is truncated or longer than `max_bytes`."""
@@ -294,6 +297,7 @@ async def send_request(
     """
     reader, writer = connection.reader, connection.writer
     sending: asyncio.Task[None] | None = None
+    begun = b""
     try:
         if isinstance(body, bytes):
             writer.write(header_bytes + body if body else header_bytes)
@@ -304,10 +308,11 @@ async def send_request(
         async with asyncio.timeout(header_timeout_s):
             if sending is None:
                 await writer.drain()
-            while True:
-                status, headers = await _read_response_headers(reader)
-                if status >= 200 or status == 101:
-                    break
+            if not (begun := await reader.read(1)):
+                raise NoResponse("EOF")
+            version, status, headers = await _read_response_headers(reader, begun)
+            while status < 200 and status != 101:
+                version, status, headers = await _read_response_headers(reader)
     except BaseException as error:
         if sending is not None:
             sending.cancel()
@@ -316,11 +321,13 @@ async def send_request(
             raise HttpFailure("timed out waiting for a response") from None
         if isinstance(error, asyncio.IncompleteReadError | asyncio.LimitOverrunError | ValueError):
             raise _malformed_response(error) from None
-        if isinstance(error, ConnectionError):
+        if isinstance(error, ConnectionError) and not begun:
             raise NoResponse(describe_connection_error(error)) from None
         if isinstance(error, OSError) and not isinstance(error, HttpFailure):
             raise HttpFailure(describe_connection_error(error)) from None
         raise
+    if version == "1.0" and not any(name == "connection" and "keep-alive" in text.lower() for name, text in headers):
+        release = None
     return Response(status, headers, connection, release, bodyless=bodyless, sending=sending)
 
 
@@ -333,11 +340,14 @@ async def send(target: Target, method: str, path: str, headers: HeaderList = ())
     return await send_request(await connect(target), head, bodyless=method == "HEAD")
 
 
-async def _read_response_headers(reader: asyncio.StreamReader) -> tuple[int, HeaderList]:
-    """Read a response's status and headers, lowercasing the names. As in Go, a line may end in CRLF or a bare LF."""
-    first = (await reader.readline()).decode("latin-1")
+async def _read_response_headers(reader: asyncio.StreamReader, begun: bytes = b"") -> tuple[str, int, HeaderList]:
+    """Read a response's HTTP version, status and headers, lowercasing the names. `begun` has been read already.
+
+    As in Go, a line may end in CRLF or a bare LF.
+    """
+    first = (begun + await reader.readline()).decode("latin-1")
     if not first:
-        raise NoResponse("EOF")
+        raise HttpFailure("unexpected EOF")
     if not (status := _STATUS_LINE.match(first.rstrip())):
         raise HttpFailure(f"malformed HTTP response {first.rstrip()[:80]!r}")
     headers: list[tuple[str, str]] = []
@@ -354,7 +364,7 @@ async def _read_response_headers(reader: asyncio.StreamReader) -> tuple[int, Hea
             if not colon:
                 raise HttpFailure(f"malformed MIME header line: {line[:80]!r}")
         headers.append((name.strip().lower(), value.strip()))
-    return int(status[1]), headers
+    return status[1], int(status[2]), headers
 
 
 def _malformed_response(error: Exception) -> HttpFailure:

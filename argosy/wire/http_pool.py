@@ -93,6 +93,7 @@ class PooledHttpClient(StreamHttpClient):
         while pooled := self._idle.get(target):
             idle = pooled[-1]
             self._forget(target, idle)
+            await asyncio.sleep(0)  # A connection that was just released has not been checked for unsolicited data.
             if idle.watch.done():
                 continue
             idle.watch.cancel("taken")
