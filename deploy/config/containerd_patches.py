@@ -68,7 +68,7 @@ def _read(found: ValidationReport, path: FieldPath, text: str, registries: dict[
     given = validate_value(found, REGISTRIES_SCHEMA, {"mirrors": mirrors, "configs": configs}, path) or {}
     for key, hosts in given.items():
         if hosts:
-            registries.setdefault(key, {}).update(hosts)
+            registries[key] = apply_merge_patch(registries.get(key), hosts)
     cri.pop("registry", None)
     images.pop("registry", None)
     for plugin in (_IMAGES, _RUNTIME):

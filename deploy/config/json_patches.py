@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from argosy.config_file.documents import ConfigFileError, FieldPath, parse_documents
 from argosy.config_file.schema import Field, ListType, RecordType, StringType, ValidationReport
-from argosy.deploy.config.kubeadm_patches import ACCUMULATING_FIELDS, ARGUMENT_FIELDS, PatchText
+from argosy.deploy.config.kubeadm_patches import ACCUMULATING_FIELDS, APPEND, ARGUMENT_FIELDS, REPLACE, PatchText
 
 SCHEMA: Final = ListType(
     RecordType(
@@ -48,8 +48,7 @@ def to_merge_patches(
             target["apiVersion"] = f"{patch['group']}/{patch['version']}"
         for operation in operations:
             try:
-                for fields in _to_fields(operation):
-                    yield here, json.dumps(fields | target, ensure_ascii=False)
+                yield here, json.dumps(_to_fields(operation) | target, ensure_ascii=False)
             except ValueError as error:
                 report.add_unsupported(here, f"{operation['op']} {operation['path']}: {error}")
 
@@ -60,19 +59,22 @@ def _is_operation(item: object) -> bool:
     return "value" in item if item.get("op") in ("add", "replace") else "op" in item
 
 
-def _to_fields(operation: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """Return the merge patches that equal an operation. Raises ValueError if it depends on kind's generated file."""
+def _to_fields(operation: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the merge patch that equals an operation. Raises ValueError if it depends on kind's generated file."""
     if operation["op"] not in ("add", "replace"):
         raise ValueError("only add and replace are supported, because Argosy has no kubeadm file to edit")
     keys = [key.replace("~1", "/").replace("~0", "~") for key in operation["path"].split("/")[1:]]
-    values = [None, operation["value"]]  # The old value is removed first, or it would be merged with the new one.
+    given = operation["value"]
+    value: Any = {REPLACE: given}
     if operation["op"] == "add" and len(keys) > 1 and _is_index(keys[-1]) and keys[-2] in _EXTENSIBLE_LISTS:
-        keys, values = keys[:-1], [[operation["value"]]]
+        keys, value = keys[:-1], [given]
+        if keys[-1] in ARGUMENT_FIELDS and isinstance(given, dict) and "name" in given:
+            value = {str(given["name"]): {APPEND: given.get("value", "")}}
     if any(map(_is_index, keys)):
         raise ValueError("this list cannot be edited by position; set the whole list instead")
-    for key in reversed(keys):
-        values = [{key: value} for value in values]
-    return values
+    for key in reversed(keys[1:]):
+        value = {key: value}
+    return {keys[0]: value}
 
 
 def _is_index(key: str) -> bool:

@@ -237,7 +237,8 @@ class _Reader:
         texts += [self._patch_texts(("nodes", number), node) for number, node in enumerate(self._nodes)]
         parser = PatchParser(self._found, chain(*texts), self._version, reader.is_usable)
         everywhere, *own = (list(parser.parse(each)) for each in texts)
-        reader.read_cluster([*everywhere, *chain(*own)])
+        # kind ignores the other nodes' cluster-wide settings, so they must not override any.
+        reader.read_cluster([*chain(*own[:first], *own[first + 1 :]), *everywhere, *own[first]])
         # kubeadm gives every node the first node's KubeletConfiguration.
         inherited = [patch for patch in own[first] if patch.kind == KUBELET]
         return [self._node(number, reader, [*everywhere, *inherited, *each]) for number, each in enumerate(own)]

@@ -13,11 +13,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from argosy.base import booleans
 from argosy.base.ip_families import join_host_port
 from argosy.config_file.documents import FieldPath
 from argosy.config_file.schema import ValidationReport
 from argosy.deploy.config import checks, features, kubelet
-from argosy.deploy.config.kubeadm_patches import CLUSTER, INIT, JOIN, KUBELET, PROXY, Patch, merge
+from argosy.deploy.config.kubeadm_patches import CLUSTER, INIT, JOIN, KUBELET, PROXY, Patch, list_values, merge
 from argosy.deploy.config.kubelet import MIN_DEBUG_VERBOSITY, NO_EFFECT_NOTE, NodePatch, format_scalar
 from argosy.deploy.spec.cluster import PROXY_MODES, Mount
 from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
@@ -191,7 +192,7 @@ class KubeadmPatchReader:
     def _arguments(self, path: FieldPath, value: Any) -> Iterator[tuple[str, str]]:
         """Yield the names and values of extra arguments, which merging has made a map in every version."""
         if isinstance(value, dict):
-            yield from ((str(name), format_scalar(item)) for name, item in value.items())
+            yield from ((str(name), format_scalar(item)) for name in value for item in list_values(value[name]))
         else:
             self._found.add_error(path, "expected a mapping, or a list of names and values")
 
@@ -321,7 +322,7 @@ class KubeadmPatchReader:
                     for argument, text in self._arguments(here, item):
                         kubelet.apply_flag(self._found, (*here, argument), argument, text, node)
                 elif name == "taints" and isinstance(item, list):
-                    node.taints = []
+                    node.taints = node.taints or []
                     for each in item:
                         taint = each if isinstance(each, dict) else {}
                         self._taint(
@@ -359,7 +360,9 @@ def translate_flag(process: str, name: str, value: str) -> str:
             elif kind == "int":
                 int(value)
             elif kind == "bool":
-                return f"--{'' if value.lower() == 'true' else 'no-'}{name}"
+                if value not in (*booleans.TRUE_STRINGS, *booleans.FALSE_STRINGS):
+                    return ""
+                return f"--{'' if value in booleans.TRUE_STRINGS else 'no-'}{name}"
         except ValueError:
             return ""
         return f"--{name}{'-s' if suffix else ''}={text}"

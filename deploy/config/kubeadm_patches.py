@@ -25,6 +25,9 @@ PROXY: Final = "KubeProxyConfiguration"
 ARGUMENT_FIELDS: Final = ("extraArgs", "kubeletExtraArgs")
 ACCUMULATING_FIELDS: Final = ("certSANs", "extraVolumes")
 """kind replaces `extraVolumes`. Here they only locate files, so keeping earlier ones does no harm."""
+REPLACE: Final = "$replace"
+APPEND: Final = "$append"
+"""The only keys of maps that stand for JSON patch operations. An appended argument has a tuple of values."""
 
 PatchText = tuple[FieldPath, str]
 """The location and text of one entry of `kubeadmConfigPatches`."""
@@ -53,7 +56,10 @@ class PatchParser:
         kubernetes_version: str,
         is_usable: Callable[[Patch], bool],
     ) -> None:
-        """Choose the API versions for all of a file's `texts`. An earlier version's patch must be `is_usable`."""
+        """Choose the API versions for all of a file's `texts`.
+
+        A patch for a version before v1beta3, which kind no longer uses at all, applies only if it `is_usable`.
+        """
         self._report = report
         self._is_usable = is_usable
         is_new = versions.FeatureSet(kubernetes_version).enabled["KindUsesKubeadmV1beta4"]
@@ -86,7 +92,7 @@ class PatchParser:
         version = str(body.get("apiVersion"))
         if not version.startswith(API_GROUP) or version == self._generated:
             return patch
-        if version == self._chosen.get(kind) and self._is_usable(patch):
+        if version == self._chosen.get(kind) and (version == f"{API_GROUP}/v1beta3" or self._is_usable(patch)):
             return patch
         self._report.add_note(path, f"{kind} is ignored: kind uses {version} for other Kubernetes versions")
         return None
@@ -103,10 +109,16 @@ def merge(report: ValidationReport, patches: Iterable[Patch], kind: str) -> tupl
         result = dict(old) if isinstance(old, dict) else {}
         for key, value in new.items():
             report.set_source((*root, *keys, key), (*source, *keys, key))
+            if isinstance(value, dict) and value.keys() == {REPLACE}:
+                result.pop(key, None)
+                value = value[REPLACE]
             if key in ARGUMENT_FIELDS:
                 value = _to_argument_map(value)
             if value is None:
-                result.pop(key, None)
+                if key not in (*ARGUMENT_FIELDS, *ACCUMULATING_FIELDS):
+                    result.pop(key, None)
+            elif isinstance(value, dict) and value.keys() == {APPEND}:
+                result[key] = (*list_values(result.get(key, ())), value[APPEND])
             elif isinstance(value, dict):
                 result[key] = merge_fields(result.get(key), value, (*keys, key), source)
             elif key in ACCUMULATING_FIELDS and isinstance(value, list) and isinstance(result.get(key), list):
@@ -120,6 +132,11 @@ def merge(report: ValidationReport, patches: Iterable[Patch], kind: str) -> tupl
         if patch.kind == kind:
             fields = merge_fields(fields, patch.fields, (), (*patch.path, kind))
     return root, fields
+
+
+def list_values(argument: object) -> tuple[object, ...]:
+    """Return the values of a merged extra argument, which has several if a JSON patch has repeated it."""
+    return argument if isinstance(argument, tuple) else (argument,)
 
 
 def _to_argument_map(value: object) -> object:

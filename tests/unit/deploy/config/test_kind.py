@@ -454,3 +454,12 @@ def test_the_plugins_of_containerd_2_take_effect_or_are_reported() -> None:
     assert "http://kind-registry:5000" in str(wanted.registries)
     (note,) = wanted.notes
     assert "io.containerd.cri.v1.runtime has no effect unless this machine has containerd 2" in note
+
+
+def test_two_containerd_patches_for_one_registry_are_merged() -> None:
+    def read_registries(*patches: str) -> object:
+        return read(f"containerdConfigPatches: {json.dumps(patches)}").registries
+
+    table = 'plugins."io.containerd.grpc.v1.cri".registry.configs."r.test"'
+    auth, tls = f'[{table}.auth]\nusername = "me"\npassword = "p"\n', f"[{table}.tls]\ninsecure_skip_verify = true\n"
+    assert read_registries(auth, tls) == read_registries(auth + tls) != read_registries(tls)

@@ -82,3 +82,37 @@ def test_the_metrics_address_of_kube_proxy_is_set(given: str, flags: list[str] |
 def test_an_invalid_address_of_kube_proxy_is_rejected(given: str) -> None:
     with pytest.raises(ConfigFileError, match="healthzBindAddress"):
         read_patches("KubeProxyConfiguration", {"healthzBindAddress": given})
+
+
+def test_a_v1beta3_patch_is_never_dropped_for_an_unsupported_setting() -> None:
+    patch = {"apiVersion": "kubeadm.k8s.io/v1beta3", "apiServer": {"extraArgs": {"odd": "1"}}}
+    with pytest.raises(ConfigFileError, match="does not support --odd=1"):
+        read_patches("ClusterConfiguration", patch)
+
+
+def test_a_json_patch_repeats_an_argument_that_it_appends() -> None:
+    value = {"name": "node-labels", "value": "b=2"}
+    operations = json.dumps([{"op": "add", "path": "/nodeRegistration/kubeletExtraArgs/-", "value": value}])
+    rest = f"kubeadmConfigPatchesJSON6902: [{{kind: InitConfiguration, patch: '{operations}'}}]"
+    (node,) = read_patches("InitConfiguration", kubelet_arguments({"node-labels": "a=1"}), rest=rest).nodes
+    assert node.labels[1:] == ("a=1", "b=2")
+
+
+def test_an_empty_list_of_arguments_or_names_removes_nothing() -> None:
+    first = {"apiServer": {"certSANs": ["a.test"], "extraArgs": {"anonymous-auth": "1"}}}
+    wanted = read_patches("ClusterConfiguration", first, {"apiServer": {"certSANs": None, "extraArgs": None}})
+    assert wanted.cluster_fields["api_names"] == ("a.test",)
+    assert wanted.flag_values["flag"] == ["apiserver:--anonymous-auth"]
+
+
+def test_a_worker_does_not_override_the_settings_of_the_cluster() -> None:
+    own = json.dumps({"kind": "ClusterConfiguration", "networking": {"podSubnet": "10.2.0.0/16"}})
+    rest = f"nodes: [{{role: control-plane}}, {{role: worker, kubeadmConfigPatches: ['{own}']}}]"
+    wanted = read_patches("ClusterConfiguration", {"networking": {"podSubnet": "10.1.0.0/16"}}, rest=rest)
+    assert wanted.cluster_fields["cluster_cidr"] == "10.1.0.0/16"
+
+
+def test_an_empty_list_of_taints_keeps_those_of_the_flag() -> None:
+    fields = {"kubeletExtraArgs": {"register-with-taints": "a=b:NoSchedule"}, "taints": []}
+    (node,) = read_patches("InitConfiguration", {"nodeRegistration": fields}).nodes
+    assert node.taints == ("a=b:NoSchedule",)
