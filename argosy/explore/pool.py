@@ -24,9 +24,13 @@ from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.explore.core.findings import Failure
 from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
 from argosy.explore.settings import SetupError
+from argosy.explore.spare_cpu import SpareCpu
+from argosy.host import RealClock
 
 RUNS_PER_CPU: Final = 6
-"""Even a run that goes well spends most of its time making sure that nothing more happens."""
+"""Even a run that goes well spends most of its time making sure that nothing more happens. While the CPUs are
+idle, up to twice as many run.
+"""
 MAX_RUNS: Final = 64
 RUN_MEMORY_BYTES: Final = 300 << 20
 _MESSAGE: Final = msgspec.json.Decoder(Waiting | Outcome)
@@ -45,6 +49,7 @@ class Pool:
         self.max_runs = 1 if jobs == 1 else max(1, jobs, affordable)
         """The limit on runs, including the idle ones."""
         self._max_active = jobs or RUNS_PER_CPU * len(os.sched_getaffinity(0))
+        self._spare = SpareCpu(0 if jobs else self._max_active, RealClock())
         self._queue: list[tuple[bool, int, asyncio.Future[None]]] = []
         self._tickets = itertools.count()
         self.running = 0
@@ -96,7 +101,8 @@ class Pool:
             self._admit()
 
     def _admit(self) -> None:
-        limit = min(self.max_runs, self._max_active + int(sum(self._waiting.values())))
+        self._spare.update(has_backlog=bool(self._queue))
+        limit = min(self.max_runs, self._max_active + self._spare.runs + int(sum(self._waiting.values())))
         while self._queue and self.running < limit:
             turn = heapq.heappop(self._queue)[2]
             if not turn.done():

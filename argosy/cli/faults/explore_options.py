@@ -59,7 +59,9 @@ class Options:
     budget: Annotated[str, _option("DURATION", "Start no further fault points after this time, such as 5m.")] = ""
     jobs: Annotated[
         int,
-        _option("N", "Most busy runs at a time. Runs that only wait are extra, unless N is 1. Default: 6 per CPU."),
+        _option(
+            "N", "Most busy runs at a time. Runs that only wait are extra, unless N is 1. Default: 6 to 12 per CPU."
+        ),
     ] = 0
     fault: Annotated[
         list[str] | None,
