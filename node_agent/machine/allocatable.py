@@ -21,8 +21,8 @@ from argosy.objects import quantity
 
 SYNC_PERIOD_S: Final = 2.0
 HEADROOM_BYTES: Final = 96 << 20
-"""Room for the daemons' kernel memory, code and growth. It is below the default eviction threshold, so that eviction
-starts before the limit is reached.
+"""Room for the daemons' kernel memory, code and growth. It is below the default eviction threshold, so that the limit
+takes no memory that pods could otherwise keep.
 """
 PODS_SHARE_OF_PIDS: Final = 0.95
 

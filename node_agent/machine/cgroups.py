@@ -29,6 +29,8 @@ MOUNTINFO_PATH = "/proc/self/mountinfo"
 NEEDS_CGROUPS = "needs cgroups, but this node of a rootless cluster has none; run `argosy doctor` to see why"
 KERNEL_SLACK_BYTES = 32 << 20
 """An allowance for the kernel memory of pods, such as page tables, which also counts against their limit."""
+NEAR_CAP_BYTES = 32 << 20
+"""Pods within this distance of their cap are out of memory. An OOM kill frees a few MiB even if a tmpfs is full."""
 _QOS_DIRS = {GUARANTEED: "", BURSTABLE: "burstable", BEST_EFFORT: "besteffort"}
 SHIM_PROCESS_NAMES = ("containerd-shim", "conmon")
 """The shim process names of containerd and CRI-O, truncated as the kernel stores them."""
@@ -99,6 +101,7 @@ class NodeCgroups:
         self._made: dict[str, PodCgroupLimits] = {}
         self._weights: dict[str, int] = {}
         self._pods_limit_bytes = 0
+        self._pods_cap_bytes = 0
 
     @property
     def root(self) -> str:
@@ -177,19 +180,28 @@ class NodeCgroups:
         return sum(stat.get(prefix + name, 0) for name in ("active_anon", "inactive_anon", "unevictable"))
 
     def cap_pods_memory(self, memory_bytes: int) -> None:
-        """Limit the pods' memory further than `set_pods_memory_limit` did, without moving the eviction threshold.
+        """Limit the pods' memory further than `set_pods_memory_limit` did.
 
         Nothing changes if they use about as much, since cgroup v2 would kill them. Raises OSError on failure.
         """
         mount, file = ("unified", "memory.max") if self.is_v2 else ("memory", "memory.limit_in_bytes")
         if memory_bytes > self._unreclaimable_bytes(self._base) + KERNEL_SLACK_BYTES:
             _write(self._mounts[mount] + self._base, file, min(memory_bytes, self._pods_limit_bytes or memory_bytes))
+            self._pods_cap_bytes = memory_bytes
 
     def pods_available_bytes(self) -> int | None:
-        """Return the bytes left under the pods' total limit, or None without one. Raises OSError or ValueError."""
-        if not self._pods_limit_bytes:
+        """Return the bytes left under the pods' total limit, or None without one. Raises OSError or ValueError.
+
+        The cap counts only once the pods are about to reach it, so that it barely moves the eviction threshold. If it
+        never counted, pods could be OOM-killed forever on a node that seems to have enough memory.
+        """
+        if not self._pods_limit_bytes and not self._pods_cap_bytes:
             return None
-        return self._pods_limit_bytes - self._working_set_bytes(self._base)
+        used_bytes = self._working_set_bytes(self._base)
+        limits = [self._pods_limit_bytes] if self._pods_limit_bytes else []
+        if 0 < self._pods_cap_bytes < used_bytes + NEAR_CAP_BYTES:
+            limits.append(self._pods_cap_bytes)
+        return min(limits) - used_bytes if limits else None
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""

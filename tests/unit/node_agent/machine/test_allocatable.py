@@ -28,3 +28,14 @@ def test_pods_get_what_reservations_and_daemons_leave(tmp_path, mount, key, limi
         (pods / "memory.stat").write_text(f"{key} {pods_mib << 20}")
         enforcer.sync()
         assert int((pods / limit_file).read_text()) == limit_mib << 20
+
+
+@pytest.mark.parametrize(("used_mib", "available"), [(700, None), (795, 5 << 20)])
+def test_pods_that_reach_their_cap_lack_memory_whatever_the_node_has(tmp_path, used_mib, available) -> None:
+    pods = tmp_path / "kubepods"
+    pods.mkdir()
+    (pods / "memory.stat").write_text("inactive_file 0")
+    (pods / "memory.current").write_text(str(used_mib << 20))
+    cgroups = NodeCgroups("/", f"1 1 0:1 / {tmp_path} rw - cgroup2 cgroup2 rw")
+    cgroups.cap_pods_memory(800 << 20)
+    assert cgroups.pods_available_bytes() == available
