@@ -110,7 +110,9 @@ def test_a_feature_whose_test_does_not_run_is_reported(tmp_path: Path) -> None:
 
 def test_a_shard_that_only_skips_fails(tmp_path: Path) -> None:
     source = "@pytest.mark.soak\n@pytest.mark.skip"
-    code, output = run_as_test(tmp_path, "tests/unit/etcd/test_a.py::test_a", source, "--shard=etcd-1", SOAK="1")
+    code, output = run_as_test(
+        tmp_path, "tests/unit/etcd/storage/test_wal.py::test_a", source, "--shard=etcd-1", SOAK="1"
+    )
     assert (code, "1 skipped" in output) == (pytest.ExitCode.NO_TESTS_COLLECTED, True)
 
 
