@@ -172,6 +172,8 @@ def test_history_is_correct_or_has_a_gap_after_any_kill_or_size_limit(
             os.truncate(path, data.draw(st.integers(first if first > 0 else len(written), len(written))))
     store.start("last")
     history = History(store.lines())
+    for name in list(store.servers):
+        store.kill(name)  # Thousands of examples would otherwise leave as many files open.
     gaps = [line for line in history.lines if line["type"] == "gap"]
     assert [line["t"] for line in history.lines] == sorted(line["t"] for line in history.lines)
     assert values(history.objects_at(store.t)) == {name: value for name, (_, value) in store.objects.items()}
