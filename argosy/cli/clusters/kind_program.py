@@ -108,6 +108,9 @@ def _delete_cluster(given: Namespace) -> None:
     nodes: list[str] = []
     with contextlib.suppress(cluster.ConfigError):  # A damaged cluster can be deleted too.
         nodes = _list_nodes(given.name)
+    # kind leaves an emptied kubeconfig. `argosy down` would delete it, and reports any problem with the file.
+    with contextlib.suppress(kubeconfig.KubeconfigError):
+        user_kubeconfigs.remove_cluster_context(os.environ, given.name, keep_files=True)
     _run_argosy(given, "down", f"--name={given.name}", capture=True)
     if nodes:
         _log(given, f"Deleted nodes: {_format_list(nodes)}")

@@ -89,10 +89,10 @@ def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
                 _write(file, existing)
 
 
-def remove_cluster_entries(file: str, cluster: str) -> bool:
+def remove_cluster_entries(file: str, cluster: str, *, keep_file: bool = False) -> bool:
     """Remove a cluster's entries and return whether there were any.
 
-    An emptied file is deleted, unless it is a symlink or had kind's context, because kind leaves the file.
+    An emptied file is deleted, unless it is a symlink or `keep_file` is set.
     """
     if not os.path.exists(file):
         return False
@@ -105,11 +105,7 @@ def remove_cluster_entries(file: str, cluster: str) -> bool:
             existing[key] = [item for item in _items(existing, key) if item.get("name") not in names]
         if existing.get("current-context") in names:
             existing["current-context"] = ""
-        if (
-            os.path.islink(file)
-            or kind_context_name(cluster) in names
-            or any(existing[key] for key in NAMED_SECTIONS)
-        ):
+        if keep_file or os.path.islink(file) or any(existing[key] for key in NAMED_SECTIONS):
             _write(file, existing)
         else:
             try:

@@ -107,12 +107,12 @@ def _known(layout: Layout) -> list[dict[str, str]]:
     return found
 
 
-def remove_cluster_context(environment: Mapping[str, str], cluster: str) -> None:
+def remove_cluster_context(environment: Mapping[str, str], cluster: str, *, keep_files: bool = False) -> None:
     """Remove a cluster from all kubeconfigs of root and the sudo user. Raises KubeconfigError."""
 
     def change(one: Mapping[str, str]) -> None:
         for file in well_known.kubeconfig_paths(one):
-            kubeconfig.remove_cluster_entries(file, cluster)
+            kubeconfig.remove_cluster_entries(file, cluster, keep_file=keep_files)
 
     _for_each(environment, change)
 

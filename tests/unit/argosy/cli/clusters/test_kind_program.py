@@ -68,13 +68,17 @@ def test_only_an_emulated_release_needs_no_build(source: str, version: str, tmp_
     assert node_image.image_version("localhost:5000/mine:other") == ""
 
 
-@pytest.mark.parametrize(("names", "is_kept"), [(["argosy-a", "kind-a"], True), (["argosy-a"], False)])
-def test_an_emptied_kubeconfig_stays_as_with_kind(tmp_path: Path, names: list[str], is_kept: bool) -> None:
+def test_an_emptied_kubeconfig_stays_as_with_kind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = tmp_path / "config"
-    clusters = [{"name": name, "cluster": {"certificate-authority-data": "ours"}} for name in names]
+    clusters = [{"name": name, "cluster": {"certificate-authority-data": "ours"}} for name in ("argosy-a", "kind-a")]
     file.write_bytes(yaml_io.dump({"clusters": clusters}))
-    kubeconfig.remove_cluster_entries(str(file), "a")
-    assert file.exists() == is_kept
+    monkeypatch.setenv("KUBECONFIG", str(file))
+    monkeypatch.delenv("SUDO_USER", raising=False)
+    monkeypatch.setattr(
+        kind_program, "_run_argosy", lambda *_, **__: kubeconfig.remove_cluster_entries(str(file), "a")
+    )
+    assert kind_program.main(["delete", "cluster", "--name=a"]) == 0
+    assert yaml_io.load_kubeconfig(file.read_bytes())["clusters"] == []
 
 
 @pytest.mark.parametrize(("authority", "left"), [("ours", ["other"]), ("theirs", ["kind-a", "other"])])
