@@ -46,6 +46,8 @@ from tests.sim.trace import Trace
 
 STORES = ("etcd-1", "etcd-2", "etcd-3")
 NODES = ("node-1", "node-2", "node-3")
+ADDED_NODE_CPUS = 4.5
+"""Pods request whole CPUs, so they never fill such a node. The autoscaler would never remove a full one."""
 IMAGE = "example/web:1"
 LATENCY_S = 0.001
 JITTER_S = 0.004
@@ -309,7 +311,8 @@ class World:
             )
             return AutoscalerManager(autoscaler, host, self.client(name)).run
         runtime = self.runtimes.setdefault(name, FakeRuntime(host, images=[IMAGE]))
-        return build_hollow_kubelet(name, self._addresses[name], host, self.client(name), runtime).run
+        cpus = 4.0 if name in NODES else ADDED_NODE_CPUS
+        return build_hollow_kubelet(name, self._addresses[name], host, self.client(name), runtime, cpus=cpus).run
 
     # Observation
 

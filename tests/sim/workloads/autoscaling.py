@@ -22,7 +22,7 @@ from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.sim.patience import retry_until_done
-from tests.sim.world import IMAGE, World
+from tests.sim.world import ADDED_NODE_CPUS, IMAGE, World
 
 NAMESPACE = "elastic"
 NAME = "app"
@@ -180,7 +180,7 @@ class AutoscalingWorkload:
 
 
 def template() -> JsonObject:
-    amounts = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+    amounts = {"cpu": str(ADDED_NODE_CPUS), "memory": "8Gi", "pods": "110"}
     return {
         "apiVersion": "v1",
         "kind": "Node",
