@@ -138,6 +138,8 @@ def parse_duration(text: str, *, signed: bool = False) -> float:
     """
 
     def to_go_syntax(part: re.Match[str]) -> str:
+        if part[2] in _UNITS_NS:  # A float would round a long duration.
+            return part[1] + part[2]
         unit_s = SECONDS_PER_UNIT.get(part[2])
         return f"{float(part[1]) * unit_s:.9f}s" if unit_s else part[0]
 

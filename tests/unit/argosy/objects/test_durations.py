@@ -67,6 +67,7 @@ def test_own_flags_take_gos_syntax_and_units_in_words() -> None:
         " 5 Min ": 300,
         "2d 1 hour": 176_400,
         ".1d": 8640,
+        "9223372036.854775807 s": durations.MAX_DURATION_NS / 10**9,
     }
     assert {text: parse_duration(text) for text in seconds} == seconds
     assert parse_duration("-1m30s", signed=True) == -90
