@@ -92,7 +92,10 @@ def stop_relay(layout: Layout, member: str) -> None:
 
 
 def kill_if_hung(layout: Layout, member: str) -> bool:
-    """Send a relay its plan again, and kill it if it does not respond. Return whether it was killed."""
+    """Send a relay its plan again, and kill it if it does not respond. Return whether it was killed.
+
+    The injector's `HangDetector` compares observations over ten seconds, which a command that checks once cannot.
+    """
     files = relay_files(layout, member)
     with contextlib.suppress(OSError):  # It has exited, or is from Argosy 0.4 and has no plan.
         try:
