@@ -33,10 +33,12 @@ FIRST_SESSION_FILES = (
     "test_backup.py",
     "test_ci_jobs.py",
     "test_crash_safety.py",
+    "test_explore.py",
     "test_external_etcd.py",
     "test_runtimes.py",
     "test_store_members.py",
     "test_wheel.py",
+    "test_why_without_root.py",
 )
 """These start their own clusters but run in the first session, so that both sessions take equally long."""
 LAST_FILES = ("test_crashes.py", "test_page.py", "test_behaviours.py")
