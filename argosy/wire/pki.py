@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import os
+import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -24,6 +25,8 @@ CA_LIFETIME_S = 3650 * 86400.0
 CERTIFICATE_LIFETIME_S = 365 * 86400.0
 BACKDATE_DURATION = timedelta(minutes=5)
 """How far certificates are backdated, to tolerate clock skew between machines."""
+MAX_STANDARD_COMMON_NAME_BYTES = 64
+"""RFC 5280's limit. Go and OpenSSL accept longer names, and Kubernetes uses them for nodes with long names."""
 
 
 @dataclass(frozen=True)
@@ -208,7 +211,11 @@ def is_missing_hosts(certificate: bytes, hosts: Sequence[str]) -> bool:
 
 def _name(common_name: str, organizations: Sequence[str]) -> x509.Name:
     parts = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, item) for item in organizations]
-    return x509.Name([*parts, x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
+    if len(common_name.encode()) <= MAX_STANDARD_COMMON_NAME_BYTES:
+        return x509.Name([*parts, x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
+    # cryptography has no public way to exceed the limit, so only long names depend on this argument.
+    with warnings.catch_warnings(action="ignore"):
+        return x509.Name([*parts, x509.NameAttribute(NameOID.COMMON_NAME, common_name, _validate=False)])
 
 
 def _builder(

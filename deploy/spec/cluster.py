@@ -34,8 +34,8 @@ from argosy.files import atomic_file
 
 LOOPBACK: Final = "127.0.0.1"
 YEAR_S: Final = 365 * 86400.0
-MAX_NODE_NAME_LENGTH: Final = 52
-"""The longest node name that fits `system:node:NAME` into a certificate's 64-character common name."""
+MAX_NODE_NAME_LENGTH: Final = 63
+"""The longest node name that is a valid value for the `kubernetes.io/hostname` label."""
 _RESERVED_NAME: Final = re.compile(
     r"(etcd|cp|apiserver|controllers|scheduler|metrics|autoscaler|ingress|dns)-\d+|lan|uplink|hollow-nodes|.*-relay"
     r"|local-registry|failover-1"

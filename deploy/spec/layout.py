@@ -18,7 +18,7 @@ from argosy.base.well_known import LOGS_ROOT, RUN_ROOT, STATE_ROOT
 
 NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
 HOST_NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
-MAX_CLUSTER_NAME_LENGTH: Final = 38
+MAX_CLUSTER_NAME_LENGTH: Final = 49
 """The longest cluster name that is still a valid node name with kind's `-control-plane` suffix."""
 
 LAN_CIDR: Final = "10.77.0.0/16"

@@ -35,7 +35,6 @@ from argosy.wire.http2.network import Http2Network
 CLUSTER_NAME: Final = "explore-run"
 OPERATOR_USER: Final = "operator"
 SCENARIO_USER: Final = "kubernetes-admin"
-MAX_COMMON_NAME_CHARS: Final = 64
 TOKEN_LIFETIME_S: Final = 24 * 3600
 _CLONE_NEWNET = 0x40000000
 _SIOCSIFFLAGS = 0x8914
@@ -159,7 +158,7 @@ class Sandbox:
         if name:
             user = f"system:serviceaccount:{namespace}:{name}"
             groups = ["system:serviceaccounts", f"system:serviceaccounts:{namespace}"]
-        if len(user) > MAX_COMMON_NAME_CHARS:
+        if len(user) > pki.MAX_STANDARD_COMMON_NAME_BYTES:
             token = {"token": self.issue_token(service_account)}
             return self._write_kubeconfig(f"operator-{namespace}-{name[:128]}", token, namespace), user
         authority = pki.CertificateAuthority(pki.KeyPair.read(f"{self.layout.pki_dir}/ca"), real_host())

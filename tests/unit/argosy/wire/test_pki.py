@@ -11,6 +11,7 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
+from argosy.deploy.spec.cluster import MAX_NODE_NAME_LENGTH
 from argosy.host import Host, RealClock, RealDisk, RealRng, SeededRng, real_host
 from argosy.wire import pki
 
@@ -119,3 +120,10 @@ def test_serial_numbers_are_positive_and_differ() -> None:
     authority = pki.CertificateAuthority.create("x", host)
     serials = {x509.load_pem_x509_certificate(authority.issue("y").certificate).serial_number for _ in range(5)}
     assert len(serials) == 5 and min(serials) > 0
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_node_with_the_longest_name_can_authenticate(tmp_path: Path, authority: pki.CertificateAuthority) -> None:
+    user = f"system:node:{'n' * MAX_NODE_NAME_LENGTH}"
+    server = authority.issue(user, hosts=["localhost"], server=True)
+    assert shake_hands(tmp_path, authority, server, authority.issue(user), "localhost") == user

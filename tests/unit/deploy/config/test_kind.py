@@ -341,9 +341,9 @@ def test_unsupported_field_in_a_cluster_wide_patch_is_reported_once(skip: bool) 
     assert said.count("podsPerCore") == 1
 
 
-@pytest.mark.parametrize("name", ["E2E", "a_b", "a..b", "a.-b", "../a", "x" * 39])
+@pytest.mark.parametrize("name", ["E2E", "a_b", "a..b", "a.-b", "../a", "x" * 50])
 def test_invalid_cluster_name_is_not_blamed_on_the_file(name: str) -> None:
-    with pytest.raises(ValueError, match=r"^'[^']*': a name has 1 to 38 lower-case letters, digits, dashes and dots"):
+    with pytest.raises(ValueError, match=r"^'[^']*': a name has 1 to 49 lower-case letters, digits, dashes and dots"):
         read("", name)
 
 
