@@ -274,7 +274,8 @@ async def encode_chunks(parts: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
 async def _send_body(writer: asyncio.StreamWriter, parts: AsyncIterator[bytes]) -> None:
     try:
         async for part in parts:
-            writer.write(part)
+            if not writer.is_closing():
+                writer.write(part)
             await writer.drain()
     except BaseException:
         # Abort, so that the server cannot mistake a partial body for a complete one.

@@ -54,7 +54,8 @@ class StreamPipe:
 
     async def write(self, data: bytes) -> None:
         """Write data and wait until there is room for more."""
-        self._writer.write(data)
+        if not self._writer.is_closing():  # uvloop would raise RuntimeError, where `drain` raises an OSError.
+            self._writer.write(data)
         await self._writer.drain()
 
     async def close_write(self) -> None:

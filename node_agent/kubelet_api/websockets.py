@@ -39,7 +39,8 @@ async def translate(
     else:
         protocol = upgraded.header(remotecommand.PROTOCOL_VERSION_HEADER.lower())
         try:
-            running = await open_exec_streams(upgraded.pipe(), options, protocol)
+            # The runtime resets the connection if input is unread, and its last output must still be read.
+            running = await open_exec_streams(upgraded.pipe().detach(), options, protocol)
         except ApiError as error:
             raise http1.HttpFailure(error.message) from None
         try:

@@ -38,3 +38,20 @@ def test_output_survives_a_backend_that_resets_while_the_client_sends(run, monke
         await relaying
 
     run(test())
+
+
+@pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
+def test_a_connection_that_was_reset_fails_with_an_os_error(run) -> None:
+    async def test() -> None:
+        near, far = await connect()
+        await near.write(b"unread")
+        with far:
+            await asyncio.to_thread(far.recv, 1)
+        with pytest.raises(ConnectionError):
+            await near.read()
+        with pytest.raises(ConnectionError):
+            await near.write(b"more")
+        with pytest.raises(ConnectionError):
+            await near.close_write()
+
+    run(test())
