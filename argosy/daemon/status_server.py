@@ -154,7 +154,10 @@ class StatusServer:
             except Exception:
                 log.exception("a request failed", path=request.path)
                 response = StatusResponse(500, b"Internal Server Error\n")
-        writer.write(_format_headers(response, keep_alive=keep_alive) + (response.body if method != "HEAD" else b""))
+        if not writer.is_closing():
+            writer.write(
+                _format_headers(response, keep_alive=keep_alive) + (response.body if method != "HEAD" else b"")
+            )
         async with asyncio.timeout(RESPONSE_TIMEOUT_S):
             await writer.drain()
         return keep_alive

@@ -34,7 +34,7 @@ async def serve(directory: str, name: str, handler: NotificationHandler) -> asyn
 
     async def handle_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError, ValueError):
-            if await handler((await reader.readline()).strip()):
+            if await handler((await reader.readline()).strip()) and not writer.is_closing():
                 writer.write(_DONE)
 
     with contextlib.ExitStack() as held:

@@ -199,7 +199,8 @@ class DnsServer:
                 reply = await self._respond(data, peer, udp=False)
                 if not reply:
                     return
-                writer.write(len(reply).to_bytes(2, "big") + reply)
+                if not writer.is_closing():
+                    writer.write(len(reply).to_bytes(2, "big") + reply)
                 async with asyncio.timeout(TCP_IDLE_TIMEOUT_S):
                     await writer.drain()
         except (OSError, TimeoutError, asyncio.IncompleteReadError):

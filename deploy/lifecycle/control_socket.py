@@ -77,7 +77,9 @@ async def serve(layout: Layout, handlers: dict[str, ControlHandler]) -> asyncio.
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             while line := await reader.readline():
-                writer.write(json.dumps(await _handle(line, handlers)).encode() + b"\n")
+                response = await _handle(line, handlers)
+                if not writer.is_closing():
+                    writer.write(json.dumps(response).encode() + b"\n")
                 await writer.drain()
         except (OSError, ValueError) as error:
             log.warning("control connection failed", error=error)

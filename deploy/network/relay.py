@@ -59,7 +59,8 @@ class _RelayEnd(TransportProtocol):
 
     def data_received(self, data: bytes) -> None:
         if self.other is not None and self.other.transport is not None:
-            self.other.transport.write(data)
+            if not self.other.transport.is_closing():
+                self.other.transport.write(data)
         else:
             self.early += data
 

@@ -192,7 +192,8 @@ class PeerConnection(asyncio.Protocol):
 
     def write(self, data: bytes) -> None:
         """Send a length-prefixed message to the peer, preceded by any that `write_deferred` has queued."""
-        if self._transport is not None:
+        # A transport closes before `connection_lost` is called, and uvloop's would raise in the middle of a tick.
+        if self._transport is not None and not self._transport.is_closing():
             frames, self._held = b"".join((self._held, len(data).to_bytes(_HEADER_BYTES, "little"), data)), b""
             self.traffic.sent_bytes += len(frames)
             self._transport.write(frames)

@@ -138,5 +138,6 @@ class ProtocolDetector(asyncio.Protocol):
             f"HTTP/1.1 {status} {_REASONS[status]}\r\nContent-Type: {kind}\r\n"
             f"Content-Length: {len(content)}\r\nConnection: close\r\n\r\n"
         )
-        transport.write(head.encode() + (b"" if method == "HEAD" else content))
+        if not transport.is_closing():
+            transport.write(head.encode() + (b"" if method == "HEAD" else content))
         transport.close()
