@@ -63,7 +63,8 @@ GATES: Final = {
     "DRADeviceBindingConditions": Gate(
         "- off off on",
         fields="Device.bindingConditions Device.bindingFailureConditions Device.bindsToNode "
-        "DeviceResult.bindingConditions DeviceResult.bindingFailureConditions",
+        "DeviceResult.bindingConditions DeviceResult.bindingFailureConditions "
+        "ResourceClaim.status.allocation.allocationTimestamp",
         needs="DynamicResourceAllocation DRAResourceClaimDeviceStatus",
     ),
     "DRADeviceTaints": Gate(

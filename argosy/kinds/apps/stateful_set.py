@@ -67,6 +67,7 @@ def default(obj: JsonObject) -> None:
 
 def _default_claim(claim: JsonObject) -> None:
     claim["apiVersion"], claim["kind"] = "v1", "PersistentVolumeClaim"
+    ensure_map(claim, "metadata")
     if not isinstance(claim.get("status"), dict):
         claim["status"] = {}
     if not claim["status"].get("phase"):
@@ -168,14 +169,17 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
     return errors
 
 
+def _immutable_spec(obj: JsonObject) -> JsonObject:
+    """Return the fields of the spec that cannot change. A PVC template that 0.4 stored may lack `metadata`."""
+    spec = {key: value for key, value in (obj.get("spec") or {}).items() if key not in MUTABLE_SPEC_FIELDS}
+    return spec | {
+        "volumeClaimTemplates": [{"metadata": {}} | each for each in spec.get("volumeClaimTemplates") or ()]
+    }
+
+
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Reject changes to a StatefulSet's spec, except to the fields in `MUTABLE_SPEC_FIELDS`."""
-    changed = {**(new.get("spec") or {})}
-    before = old.get("spec") or {}
-    for field in MUTABLE_SPEC_FIELDS:
-        changed.pop(field, None)
-    fixed = {key: value for key, value in before.items() if key not in MUTABLE_SPEC_FIELDS}
-    if equal_by_value(changed, fixed, "apps.StatefulSetSpec"):
+    if equal_by_value(_immutable_spec(new), _immutable_spec(old), "apps.StatefulSetSpec"):
         return []
     quoted = [f"'{field}'" for field in MUTABLE_SPEC_FIELDS]
     allowed = f"{', '.join(quoted[:-1])} and {quoted[-1]}"

@@ -3,6 +3,7 @@
 - documented: Some malformed requests get a 4xx code where upstream gives 500
   patterns:
   - ' Binding \S+ 422\|500 = '
+  - 'Service \S+ 422\|500 = .* \| duplicate nodePort'
   - 'CustomResourceDefinition apply/ 400\|500 = CustomResourceDefinition cannot be handled'
 - documented: A JSON patch that cannot be applied gets a cause that says why
   patterns:
@@ -13,8 +14,8 @@
   - 'CustomResourceDefinition \S+ 422\|422 only \w+ rejects (status\.storedVersions|spec\.conversion\.strategy) '
 - documented: A resize that adds or removes containers
   patterns:
-  - 'Pod \w+/resize 422\|422 only upstream rejects (spec\.resources\.claims|spec\.volumes|\S+\.securityContext\.|spec = [^<]*QOS Class|\[\] = [^<]*pod-level)'
-  - '^1\.34 Pod replace/resize 422\|422 only Argosy rejects spec\.(c|initC|ephemeralC)ontainers.* <- .*"initContainers"'
+  - 'Pod \w+/resize 422\|422 only upstream rejects (spec\.resources\.claims|spec\.volumes|spec\.ephemeralContainers|\S+Probe|\S+\.securityContext\.|spec = [^<]*QOS Class|\[\] = [^<]*pod-level)'
+  - '^1\.34 Pod \w+/resize 422\|422 only Argosy rejects spec\.(c|initC|ephemeralC)ontainers.* <- .*"initContainers"'
 - documented: A few errors name the field differently
   patterns:
   - 'Event \S+ 422\|422 only \w+ rejects reporting(Component|Controller) '
@@ -37,19 +38,25 @@
   - 'only upstream rejects \S*ephemeralContainers\[\]\.resources = .* <- .*"(claims|limits|requests)": (\[\]|\{\})'
   - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
   - '(WebhookConfiguration|NetworkPolicy) \S+ object \.metadata\.generation = .* <- .*(\[\]|matchLabels(", "value)?": \{\}|"caBundle": "")'
-  - 'CustomResourceDefinition \S+ 20[01]\|422 .*allowed at the root of the schema.* <- .*"patternProperties": \{\}'
-  - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
-  - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
+  - 'CustomResourceDefinition \S+ 20[01]\|422 .*allowed at the root of the schema.* <- .*"(patternProperties|definitions|enum|x-kubernetes-list-map-keys)": (\{\}|\[\])'
+  - 'StatefulSet \S+ object \.metadata\.managedFields\S+f:volumeClaimTemplates = .* <- .*"annotations": \{\}'
+  - 'CSINode \S+ 200\|422 only upstream rejects spec\.drivers = .*immutable <- .*"allocatable": \{\}'
+  - 'Event \S+ 200\|422 only upstream rejects related = [^<]*immutable <- \{"related": (null|\{\})'
+  - 'LimitRange \S+ object \.metadata\.managedFields\S+ = \{"f:spec": \{"f:limits".* <- .*"limits": \[\]'
+  - 'ResourceClaim\w* \S+ object \.metadata\.managedFields = "\(absent\)".* <- .*"devices": \{"requests": \[\]\}'
+  - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
+  - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
   - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
 - documented: Some empty lists are returned as `[]`
   patterns:
   - 'object \S*\.(podFailurePolicy\.rules|status\.currentMetrics) = \[\] \| "\(absent\)"'
   - ' CSINode \S+ object \.metadata\.managedFields = \{\} \| "\(absent\)"'
   - ' (LimitRange|CSINode|EndpointSlice) \S+ object \.(spec\.limits|spec\.drivers|endpoints|ports) = \[\] \| "\(absent\)"'
-  - '^1\.33 StatefulSet \S+ object \S+\.nodeSelectorTerms = \[\] \| "\(absent\)"'
+  - ' EndpointSlice \S+ object \S+f:endpoints = \{\} \| "\(absent\)" <- (?!.*"endpoints": \[\{)'
+  - '^1\.33 StatefulSet \S+ object \S+\.(nodeSelectorTerms|monitors) = \[\] \| "\(absent\)"'
 - documented: Fractions of a second are dropped before
   patterns:
-  - 'object \.metadata\.managedFields[^<]*f:lastPhaseTransitionTime.* <- .*05\.5\+01:00'
+  - 'object \.metadata\.managedFields[^<]*f:(lastPhaseTransitionTime|containerStatuses).* <- .*05\.5\+01:00'
   - 'only upstream rejects (status\.\w+Time|spec|spec\.template) = .* <- .*05\.5\+01:00'
   - 'object \.status\.lastPhaseTransitionTime = "\(now\)" \| "2026-01-02T02:04:05Z"'
 - documented: Reviews have no `managedFields`
@@ -106,7 +113,6 @@
   - 'object \S+\.(value|preference) = "\(absent\)" \| ("0"|\{\}) '
   - '^1\.33 StatefulSet \S+ object \S+\.(port|metadata|resources|volumeClaimTemplate\.spec) = "\(absent\)"'
   - '^1\.33 StatefulSet \S+ object \S+\.f:((httpGet|tcpSocket)\.(f:port|\.)|scaleIO\.f:secretRef|volumeClaimTemplate\.f:spec\.f:volumeMode) = "\(absent\)"'
-  - '^1\.33 StatefulSet \S+ 422\|200 only Argosy rejects spec = .* <- .*"volumeClaimTemplates": .*"metadata": \{\}'
 - documented: An update tolerates the errors that the stored object already has
   patterns:
   - 'Node (?!dry-run|create)\w+/ \S+ only upstream rejects metadata\.nodeSwapStatus'
@@ -154,6 +160,7 @@
   patterns:
   - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(not configured (for dual-stack|on this cluster)|nodePort: Duplicate value|not in the valid range)'
   - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"ipFamilies": \["IPv6"|"nodePort": (?!3000[56]\b|0))'
+  - ' Service (update|merge|strategic)/ 422\|422 only Argosy rejects .* <- .*"selector": \{"[^}]*x{254}'
   - ' Service replace/ 422\|422 only Argosy rejects spec\.selector .* <- .*"clusterIP": "None"'
 - documented: An update that omits `ipFamilies` is checked with the stored ones
   patterns:
@@ -168,6 +175,8 @@
 - documented: A map that an apply empties stays
   patterns:
   - '^1\.3[34] \w+ apply/ \S+ only Argosy rejects \S+\.valueFrom = [^<]*must specify one of.* <- (?!.*"valueFrom")'
+  - '^1\.3[34] \w+ apply/ object \S+\.affinity\.\w+ = \{\} \| "\(absent\)" <- (?!.*"affinity")'
+  - '^1\.3[34] \w+ replace/ object \S+f:affinity = "\(absent\)" \| \{"f:\w+ffinity": \{\}\} <- (?!.*"affinity")'
   - '^1\.3[34] Job apply/status object \.status\.uncountedTerminatedPods = \{\} \| "\(absent\)"'
 - documented: Every map of quantities is rounded up
   patterns:
@@ -176,8 +185,10 @@
 - documented: Bytes must be base64
   patterns:
   - 'CertificateSigningRequest json/\w+ 422\|422 only upstream rejects .* <- .*/certificate", "value": \[\]'
+  - 'Secret \S+ 400\|\d+ = [^<]*cannot unmarshal array into Go struct field Secret\.data'
 - documented: A `distinctAttribute` therefore does not keep `consumedCapacity`
   patterns:
+  - '^1\.34 ResourceClaim \w+/status 422\|422 only upstream rejects status\.devices\[\]\.shareID '
   - '^1\.34 ResourceClaim \w+/status 200\|422 only upstream rejects status\.allocation = .*immutable <- .*"consumedCapacity"'
 - documented: are validated strictly even without `StrictIPCIDRValidation`
   patterns:
@@ -190,10 +201,20 @@
   - ' \w+/status object \.metadata\.generateName = '
 - documented: A forbidden change of a ServiceCIDR's CIDRs
   patterns:
-  - ' ServiceCIDR (?!dry-run|create)\w+/ 422\|422 only Argosy rejects spec\.cidrs\[\] '
+  - ' ServiceCIDR (?!dry-run|create)\w+/ 422\|422 only Argosy rejects spec\.cidrs(\[\])? '
 - documented: A LimitRange needs a name
   patterns:
   - 'LimitRange dry-run/ 422\|201 only Argosy rejects metadata\.name = \S+ Required'
 - documented: A Job's invalid name is also reported in its labels
   patterns:
   - ' Job dry-run/ 422\|422 only Argosy rejects metadata\.labels = .* <- (?!.*"labels")'
+- documented: a new pod's `appArmorProfile` is not copied to annotations
+  patterns:
+  - '^1\.33 Pod \S+ object \.metadata\.annotations\S* = "\(absent\)" \| \S+container\.apparmor\.security'
+  - '^1\.33 Pod \S+ \S+ only upstream rejects \S+ = [^<]*may not remove or update AppArmor annotations'
+- documented: So may a pod update with several errors
+  patterns:
+  - 'Pod \w+/ 422\|422 only Argosy rejects spec = [^<]*may not change fields.* <- .*activeDeadlineSeconds(", "value)?": -'
+  - '^1\.33 Pod \w+/resize 422\|422 only Argosy rejects \S+ = [^<]*limits cannot be added.* <- .*"restartPolicy": "Never"'
+  - '^1\.34 Pod \w+/resize 422\|422 only Argosy rejects spec = [^<]*without support for resize'
+  - 'Pod \w+/ephemeralcontainers 422\|422 only upstream rejects metadata\.deletionGracePeriodSeconds '

@@ -14,6 +14,7 @@ from argosy.objects.types import JsonObject
 
 HEADLESS_CLUSTER_IP = "None"
 SINGLE_STACK = "SingleStack"
+PREFER_DUAL_STACK = "PreferDualStack"
 REQUIRE_DUAL_STACK = "RequireDualStack"
 OTHER_IP_FAMILY = {"IPv4": "IPv6", "IPv6": "IPv4"}
 
@@ -24,6 +25,15 @@ def ip_family(address: str) -> str:
         return f"IPv{ipaddress.ip_address(address).version}"
     except ValueError:
         return ""
+
+
+def keeps_preferred_families(spec: JsonObject, old: JsonObject) -> bool:
+    """Return whether an update leaves a PreferDualStack Service's addresses alone.
+
+    Such a Service keeps its families, even if the cluster would now give it others.
+    """
+    fields = ("type", "ipFamilyPolicy", "clusterIPs", "ipFamilies")
+    return old.get("ipFamilyPolicy") == PREFER_DUAL_STACK and all(spec.get(key) == old.get(key) for key in fields)
 
 
 def init_ip_families(spec: JsonObject, cluster_families: Sequence[str]) -> list[FieldError]:

@@ -111,7 +111,9 @@ class ServiceAllocator:
         explicit = frozenset(allocation_keys(obj) - held)
         failures: list[FieldError] = []
         try:
-            if spec.get("type") in TYPES_WITH_CLUSTER_IP:
+            if spec.get("type") in TYPES_WITH_CLUSTER_IP and not families.keeps_preferred_families(
+                spec, meta.spec(old)
+            ):
                 failures += self._assign_cluster_ips(spec, held)
             failures += self._assign_node_ports(spec) + ([] if old else _shared_by_two_ports(spec))
             if needs_health_check_port(spec) and not failures:

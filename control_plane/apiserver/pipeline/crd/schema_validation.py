@@ -62,6 +62,8 @@ _AT_ROOT: Final = frozenset(
     )
 )
 """The keywords allowed at the root with a status subresource, so that status can be validated on its own."""
+_NOT_OPTIONAL: Final = ("id", "$schema", "nullable", "x-kubernetes-embedded-resource", "x-kubernetes-int-or-string")
+"""The other keywords for which upstream cannot tell an empty string or false from a missing value."""
 
 
 def validate_version_schema(version: JsonObject, path: str, old: JsonObject | None = None) -> list[FieldError]:
@@ -117,10 +119,15 @@ def _check_completeness(constraint: Any, schema: Any, constraint_path: str, path
     return found
 
 
+def _is_set(keyword: str, value: object) -> bool:
+    """Return whether a keyword differs from Go's zero value, as `not: {}` and `minProperties: 0` do."""
+    return bool(value) if keyword in _NOT_OPTIONAL else value is not None
+
+
 def _check_root(schema: JsonObject, path: str, status: bool) -> list[FieldError]:
     found: list[FieldError] = []
     if status:
-        others = [name for name, value in schema.items() if value and name not in _AT_ROOT]
+        others = [name for name, value in schema.items() if name not in _AT_ROOT and _is_set(name, value)]
         if schema.get("type") not in (None, "", "object"):
             detail = (
                 'only "object" is allowed as the type at the root of the schema if the status subresource is enabled'

@@ -104,3 +104,10 @@ def test_legacy_addresses_are_read_as_decimal_ipv4_with_a_warning(emulate, given
     emulate("1.35")
     assert names.normalize_legacy_ip(given) == read
     assert [text.rpartition(" use ")[2] for text in get_ip_warnings(given, "ip")] == [f'"{read}"']
+
+
+def test_allocation_timestamp_belongs_to_binding_conditions(emulate) -> None:
+    emulate("1.34")
+    claim = {"status": {"allocation": {"allocationTimestamp": "2026-01-02T03:04:05Z"}}}
+    drop_disabled_fields("ResourceClaim", claim)
+    assert claim == {"status": {"allocation": {}}}

@@ -120,6 +120,13 @@ def test_only_some_stateful_set_fields_are_mutable() -> None:
         assert update_errors("StatefulSet", {"spec": {**old["spec"], **refused}}, old) == [message]
 
 
+def test_empty_metadata_does_not_change_a_claim_template() -> None:
+    old = prepare_for_create("StatefulSet", {"spec": workload_spec(volumeClaimTemplates=[{"spec": {}}])})
+    claims = [dict(old["spec"]["volumeClaimTemplates"][0])]
+    assert old["spec"]["volumeClaimTemplates"][0].pop("metadata") == {}
+    assert update_errors("StatefulSet", {"spec": old["spec"] | {"volumeClaimTemplates": claims}}, old) == []
+
+
 def test_template_hostname_and_subdomain_are_not_validated() -> None:
     spec = workload_spec()
     spec["template"]["spec"] |= {"hostname": "Not_A_Label", "subdomain": "Not_A_Label"}

@@ -132,6 +132,14 @@ async def test_headless_services_without_selector_have_any_family(api, *, spec, 
 
 
 @scene("with_api")
+async def test_a_service_that_prefers_dual_stack_keeps_its_families_when_it_gets_a_selector(api):
+    services = services_client(api)
+    await services.create(service(clusterIP="None", selector=None, ipFamilyPolicy="PreferDualStack"))
+    patched = await services.patch("s", {"spec": {"selector": {"app": "web"}}}, namespace="default")
+    assert patched["spec"]["ipFamilies"] == ["IPv4", "IPv6"]
+
+
+@scene("with_api")
 async def test_require_dual_stack_is_rejected_on_a_single_stack_cluster(api):
     error = await assert_rejected(
         services_client(api).create(service(selector=None, ipFamilyPolicy="RequireDualStack")), 422

@@ -111,6 +111,14 @@ def test_unsupported_schema_keywords_are_rejected_by_field():
     )
 
 
+def test_an_empty_keyword_at_the_root_counts_as_set():
+    def is_rejected(**keywords):
+        return "allowed at the root" in schema_errors(object_of() | keywords, subresources={"status": {}}).get("", "")
+
+    assert is_rejected(**{"not": {}}) and is_rejected(minProperties=0)
+    assert not is_rejected(nullable=False, id="")
+
+
 def test_list_types_and_map_keys_are_validated():
     item = object_of(name={"type": "string"}, deep={"type": "object"})
 
