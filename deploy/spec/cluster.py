@@ -28,6 +28,7 @@ from argosy.deploy.spec.layout import (
     LAN_CIDR,
     SERVICE_CIDR,
     Layout,
+    is_cluster_name,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.files import atomic_file
@@ -473,4 +474,5 @@ def list_clusters() -> list[str]:
     for folder in (STATE_ROOT, RUN_ROOT):
         with contextlib.suppress(FileNotFoundError):
             found.update(entry.name for entry in os.scandir(folder) if entry.is_dir())
-    return sorted(found)
+    # A mounted file system has `lost+found`.
+    return sorted(filter(is_cluster_name, found))

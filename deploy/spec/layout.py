@@ -83,9 +83,14 @@ def check_name(name: str) -> str:
     return name
 
 
+def is_cluster_name(name: str) -> bool:
+    """Return whether a cluster could have this name."""
+    return len(name) <= MAX_CLUSTER_NAME_LENGTH and HOST_NAME_PATTERN.fullmatch(name) is not None
+
+
 def check_cluster_name(name: str) -> str:
     """Validate a cluster name. As in kind, it may contain dots, for version numbers. Raises ValueError."""
-    if len(name) > MAX_CLUSTER_NAME_LENGTH or not HOST_NAME_PATTERN.fullmatch(name):
+    if not is_cluster_name(name):
         raise ValueError(
             f"{name!r}: a name has 1 to {MAX_CLUSTER_NAME_LENGTH} lower-case letters, digits, dashes and dots; "
             "each part between dots begins and ends with a letter or digit"
