@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any, Final
@@ -108,11 +109,15 @@ def decode_text(file: str, data: bytes) -> str:
 
 
 def parse_documents(file: str, text: str) -> list[Document]:
-    """Parse `text` and return its non-empty documents.
+    """Parse `text` and return its non-empty documents. Raises ConfigFileError, as `iter_documents` does."""
+    return list(iter_documents(file, text))
+
+
+def iter_documents(file: str, text: str) -> Iterator[Document]:
+    """Yield the non-empty documents of `text`, each before the next is parsed.
 
     Raises ConfigFileError for invalid YAML, and for a duplicate key because one of its values would be lost.
     """
-    found = []
     try:
         for index, parsed in enumerate(yaml_io.parse_documents(text, with_positions=True)):
             for duplicate in parsed.duplicates:
@@ -120,10 +125,9 @@ def parse_documents(file: str, text: str) -> list[Document]:
                     where = f"{display_name(file)} line {duplicate.line}, {format_field_path(duplicate.path)}"
                     raise ConfigFileError(f"{where}: duplicate key, first set on line {duplicate.first_line}")
             if parsed.data is not None:
-                found.append(Document(file, parsed.data, parsed.position, (text, index)))
+                yield Document(file, parsed.data, parsed.position, (text, index))
     except yaml_io.YamlError as error:
         raise ConfigFileError(f"{_place(file, error)}: invalid YAML: {error.problem}") from None
-    return found
 
 
 def _place(file: str, error: yaml_io.YamlError) -> str:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 
-from argosy.config_file.documents import ConfigFileError, Document, display_name, parse_documents, read_text
+from argosy.config_file.documents import ConfigFileError, Document, display_name, iter_documents, read_text
 from argosy.config_file.schema import suggest_name
 from argosy.deploy.config import argosy_format, kind, registries
 from argosy.deploy.config.file_settings import FileSettings
@@ -18,13 +19,19 @@ def load_settings(file: str, name: str = "", *, skip: bool = False, version: str
     `name` and the Kubernetes `version` are from the command line, if any. With `skip`, unsupported settings are left
     out. Raises OSError, or ConfigFileError naming the file, line and field.
     """
-    first, *others = _read_documents(file)
+    first, others = _read_documents(file)
     if not (isinstance(first.data, dict) and first.data.get("apiVersion") == kind.API_VERSION):
         _reject_further(others)
     wanted = settings_from_document(first, name, skip=skip, version=version)
-    if not others:
-        return wanted
-    note = f"{others[0].format_location(())}: the rest is ignored, because kind reads only the first document"
+    try:
+        if (second := next(others, None)) is None:
+            return wanted
+        where = second.format_location(())
+    except ConfigFileError:
+        if not _has_separator_after(first):
+            raise
+        where = display_name(file)
+    note = f"{where}: the rest is ignored, because kind reads only the first document"
     return replace(wanted, notes=(*wanted.notes, note))
 
 
@@ -51,18 +58,25 @@ def settings_from_document(
 
 def read_single_document(file: str) -> Document:
     """Return a file's only YAML document. Raises OSError, or ConfigFileError unless there is exactly one."""
-    first, *others = _read_documents(file)
+    first, others = _read_documents(file)
     _reject_further(others)
     return first
 
 
-def _read_documents(file: str) -> list[Document]:
-    if found := parse_documents(file, read_text(file)):
-        return found
+def _read_documents(file: str) -> tuple[Document, Iterator[Document]]:
+    """Return the first document, and the others, which are not parsed yet."""
+    documents = iter_documents(file, read_text(file))
+    if (first := next(documents, None)) is not None:
+        return first, documents
     raise ConfigFileError(f"{display_name(file)}: the file is empty")
 
 
-def _reject_further(documents: list[Document]) -> None:
-    if documents:
-        where = documents[0].format_location(())
+def _has_separator_after(document: Document) -> bool:
+    lines = document.source[0].splitlines() if document.source else []
+    return any(line.split()[:1] == ["---"] and line[0] == "-" for line in lines[document.position.line :])
+
+
+def _reject_further(documents: Iterator[Document]) -> None:
+    if (second := next(documents, None)) is not None:
+        where = second.format_location(())
         raise ConfigFileError(f"{where}: expected one document, but a second one starts here")

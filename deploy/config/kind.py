@@ -5,6 +5,7 @@ Fields, defaults and rules follow kind's pkg/apis/config/v1alpha4 and pkg/intern
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Sequence
 from itertools import chain
 from typing import Any, Final
@@ -34,6 +35,8 @@ API_VERSION: Final = "kind.x-k8s.io/v1alpha4"
 CONTROL_PLANE_ROLE: Final = "control-plane"
 ROLE_LABEL: Final = "node-role.kubernetes.io/control-plane"
 EXCLUDE_FROM_LB_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
+KIND_VOLUME_DIR: Final = "/var/local-path-provisioner"
+"""Where kind keeps the data of PVCs. Projects mount a host directory there to keep it or to choose its disk."""
 MAX_API_SERVERS: Final = 5
 STORAGE_CLASS: Final = "standard"
 
@@ -260,12 +263,16 @@ class _Reader:
             check_node_name(name)
         except ValueError as error:
             self._found.add_error(("name",), str(error))
+        mounts, flags = self._mounts(node), list(patch.flags)
+        if any(posixpath.normpath(mount.target) == KIND_VOLUME_DIR for mount in mounts):
+            # Nodes often share the host directory, and a kubelet would remove another's unfinished volumes.
+            flags.append(f"--local-path-dir={KIND_VOLUME_DIR}/{name}")
         return NodeSettings(
             name,
             labels=tuple(f"{key}={value}" for key, value in labels.items()),
             taints=tuple(taints or ()),
-            mounts=self._mounts(node),
-            kubelet_flags=tuple(patch.flags),
+            mounts=mounts,
+            kubelet_flags=tuple(flags),
         )
 
     def _image(self, path: FieldPath, image: str) -> None:

@@ -7,16 +7,27 @@ import hashlib
 import os
 import re
 from pathlib import Path
+from typing import Final
 
 from argosy import versions
 from argosy.base.well_known import cache_dir
 from argosy.files import atomic_file
 
+PUBLISHED_DIGESTS: Final = {
+    "1.33": "91e9ed777db8 8d866994839c 050072256b9a c55080dc5be4 25a6018e48df d26ef333bdb2 3f5c8443c620",
+    "1.34": "7416a61b42b1 745f8ed46d8e 08497ee19eac 02722c2deddd 44e222ee2132",
+    "1.35": "452d707d4862 4613778f3cfc 05d7bcdefbda ce977ae6d659 07b2536e30b8",
+    "1.36": "3489c7674813 099e049362a1",
+}
+"""The beginnings of the digests of kind's images, up to kind 0.33, for the projects that name one without its tag."""
+
 
 def image_version(image: str) -> str:
-    """Return the version that an image was built from or that its tag names, or "" unless Argosy emulates it."""
+    """Return the version that an image was built from or that it names, or "" unless Argosy emulates it."""
     found = re.search(r"kindest/node:v?(\d+\.\d+)", image)
     version = found[1] if found else ""
+    if digest := re.search(r"kindest/node@sha256:([0-9a-f]{12})", image):
+        version = next((each for each, known in PUBLISHED_DIGESTS.items() if digest[1] in known.split()), "")
     with contextlib.suppress(OSError):
         version = _build_record(image).read_text()
     return version if version in versions.VERSIONS else ""

@@ -10,7 +10,7 @@ from textwrap import dedent
 import pytest
 
 from argosy.config_file.documents import ConfigFileError, parse_documents
-from argosy.deploy.config import file
+from argosy.deploy.config import file, node_image
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.spec.cluster import Mount
 
@@ -438,6 +438,34 @@ def test_only_the_first_document_is_read_as_in_kind(tmp_path: Path) -> None:
     wanted = file.load_settings(str(path))
     assert wanted.name == "first"
     assert wanted.notes == (f"{path} line 5: the rest is ignored, because kind reads only the first document",)
+
+
+@pytest.mark.parametrize("rest", ["a: b: c", "echo 'hello\n", "'notes' on it\n$ kind create cluster\n", "\t@"])
+def test_text_after_the_first_document_need_not_be_yaml(rest: str, tmp_path: Path) -> None:
+    path = tmp_path / "kind.yaml"
+    path.write_text(f"{HEAD}name: first\n---\n{rest}")
+    wanted = file.load_settings(str(path))
+    assert (wanted.name, ["the rest is ignored" in note for note in wanted.notes]) == ("first", [True])
+
+
+def test_an_error_after_the_start_of_the_first_document_is_not_ignored(tmp_path: Path) -> None:
+    path = tmp_path / "kind.yaml"
+    path.write_text("  kind: Cluster\n  apiVersion: kind.x-k8s.io/v1alpha4\nnodes: [{role: worker}]\n")
+    with pytest.raises(ConfigFileError, match="invalid YAML"):
+        file.load_settings(str(path))
+
+
+def test_a_mount_at_kinds_directory_for_volumes_gets_their_data() -> None:
+    wanted = read(
+        "nodes: [{}, {role: worker, extraMounts: [{hostPath: /a, containerPath: /var/local-path-provisioner/}]}]"
+    )
+    flag = "--local-path-dir=/var/local-path-provisioner/argosy-worker"
+    assert [node.kubelet_flags for node in wanted.nodes] == [(), (flag,)]
+
+
+@pytest.mark.parametrize(("digest", "version"), [("02722c2dedddcfc0", "1.34"), ("0123456789abcdef", "")])
+def test_a_published_digest_selects_the_version(digest: str, version: str) -> None:
+    assert node_image.image_version(f"docker.io/kindest/node@sha256:{digest}") == version
 
 
 def test_the_plugins_of_containerd_2_take_effect_or_are_reported() -> None:
