@@ -12,6 +12,7 @@ import platform
 import re
 import secrets
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -232,11 +233,17 @@ def run_unless_too_old(*line: str | Path, problem: str) -> bool:
 
 
 def install_kind(directory: Path) -> bool:
-    """Write the `kind` that runs Argosy, and return whether that worked. Raises StepError."""
+    """Write the `kind` that runs Argosy, and return whether that worked. Raises StepError.
+
+    Without Docker, no `docker` is written, because tools would then choose it over Podman.
+    """
     flags = ["--sudo"] if os.geteuid() else []
     flags += [f"--kind-version={kind_version()}"] if kind_version() else []
     argosy = install_dir() / "environment" / "bin" / "argosy"
-    return run_unless_too_old(argosy, "kind-shim", directory, *flags, problem="`kind` cannot be installed")
+    line: list[str | Path] = [argosy, "kind-shim", directory, *flags]
+    if shutil.which("docker") and run_unless_too_old(*line, "--docker", problem="`docker exec` cannot reach nodes"):
+        return True
+    return run_unless_too_old(*line, problem="`kind` cannot be installed")
 
 
 def kubectl_version() -> str:

@@ -12,7 +12,8 @@ from typing import Annotated, Final
 
 import typer
 
-HEADER: Final = b"#!/bin/sh\n# Written by `argosy kind-shim`. It runs Argosy in place of kind.\n"
+from argosy.cli.shim_file import HEADER, is_shim
+
 SUDO_PREFIX: Final = (
     'sudo env PATH="$PATH" KIND_CLUSTER_NAME="$KIND_CLUSTER_NAME" '
     'ARGOSY_KUBECONFIG="${ARGOSY_KUBECONFIG:-${KUBECONFIG%%:*}}" '
@@ -29,6 +30,9 @@ def kind_shim(
     sudo: Annotated[bool, typer.Option("--sudo", help="Make the executable run Argosy through sudo.")] = False,
     force: Annotated[bool, typer.Option("--force", help="Replace another `kind` in the directory.")] = False,
     kind_version: Annotated[str, typer.Option(help="Version of kind to report, for scripts that require one.")] = "",
+    docker: Annotated[
+        bool, typer.Option("--docker", help="Also write a `docker` that sends `exec` and `cp` for nodes to Argosy.")
+    ] = False,
 ) -> None:
     """Write a `kind` executable that runs Argosy.
 
@@ -41,21 +45,19 @@ def kind_shim(
     if not re.fullmatch(r"(v?\d+\.\d+\.\d+)?", kind_version):
         raise ValueError(f"--kind-version {kind_version}: expected a release such as v0.31.0")
     path = directory.absolute() / "kind"
-    if os.path.lexists(path) and not force and not _is_shim(path):
+    if os.path.lexists(path) and not force and not is_shim(path):
         raise ValueError(f"{path} exists and is not Argosy's; pass --force to replace it, or write elsewhere")
+    docker_path = path.with_name("docker")
+    if docker and os.path.lexists(docker_path) and not is_shim(docker_path):
+        raise ValueError(f"{docker_path} exists, and Argosy's would need it for other commands; write elsewhere")
     other = shutil.which("kind")
     reported = ["env", f"ARGOSY_KIND_VERSION={kind_version.removeprefix('v')}"] if kind_version else []
     python = shlex.join([*reported, sys.executable, "-P", "-m", "argosy.cli.clusters.kind_program"])
     directory.mkdir(parents=True, exist_ok=True)
     assets.replace_executable(path, HEADER + os.fsencode(f'exec {SUDO_PREFIX if sudo else ""}{python} "$@"\n'))
-    if other and not _is_shim(Path(other)):
+    if docker:
+        line = [sys.executable, "-P", "-m", "argosy.cli.clusters.docker_program", "--sudo" if sudo else "--no-sudo"]
+        assets.replace_executable(docker_path, HEADER + os.fsencode(f'exec {shlex.join(line)} "$@"\n'))
+    if other and not is_shim(Path(other)):
         typer.echo(f"Note: {other} is unchanged. Whichever comes first on the PATH is used.", err=True)
     typer.echo(f'export PATH={shlex.quote(str(path.parent))}:"$PATH"')
-
-
-def _is_shim(path: Path) -> bool:
-    try:
-        with open(path, "rb") as file:
-            return file.read(len(HEADER)) == HEADER
-    except OSError:
-        return False

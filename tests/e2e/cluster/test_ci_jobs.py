@@ -87,6 +87,16 @@ def test_a_command_runs_in_the_node(job: Job) -> None:
     assert f"its nodes: {NODE}" in job.run("argosy node exec kind-control-plane -- true").stdout
 
 
+def test_docker_exec_and_cp_reach_the_node(job: Job) -> None:
+    script = f"""
+        eval "$({sys.executable} -m argosy.cli kind-shim tools --docker)"
+        echo given > sent && docker cp sent {NODE}:/run/sent
+        echo piped | docker exec -i -w /run -e A=b {NODE} sh -c 'cat sent -; echo $A; exit 7'
+    """
+    done = job.run(script)
+    assert (done.returncode, done.stdout) == (7, "given\npiped\nb\n")
+
+
 def test_files_are_copied_in_and_out(job: Job) -> None:
     """A symlink inside the node resolves to the node's files, even if the same path exists on the host."""
     here = job.workspace

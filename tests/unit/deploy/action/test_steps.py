@@ -18,7 +18,7 @@ NOTING = """#!{python} -IS
 import json, os, sys
 with open({calls!r}, "a") as file:
     print(json.dumps(sys.argv[1:]), file=file)
-if sys.argv[1] == "kind-shim":
+if sys.argv[1] == "kind-shim" and not os.path.lexists(sys.argv[2] + "/kind"):
     os.symlink(sys.argv[0], sys.argv[2] + "/kind")
 if sys.argv[1] == "clusters":
     print("theirs")
@@ -106,6 +106,14 @@ def test_the_inputs_of_kind_action_are_accepted(tmp_path: Path) -> None:
     assert "LOCAL_REGISTRY=mine.test:5000" in job.lines("GITHUB_OUTPUT")
     assert job.lines("ARGOSY_HOSTS_FILE")[1].startswith("127.0.0.1 mine.test #")
     assert (job.action("post").returncode, job.lines("ARGOSY_HOSTS_FILE")) == (0, ["::1 theirs"])
+
+
+def test_docker_is_wrapped_where_it_is_installed(tmp_path: Path) -> None:
+    job = build_job(tmp_path, install_only="true")
+    (tmp_path / "installed/bin/docker").symlink_to("/bin/true")
+    assert job.action("main").returncode == 0
+    calls = map(json.loads, (tmp_path / "calls").read_text().splitlines())
+    assert [call[-1] for call in calls if call[0] == "kind-shim"] == ["--docker"]
 
 
 def test_a_pinned_argosy_without_the_shim_keeps_its_context(tmp_path: Path) -> None:

@@ -1,0 +1,129 @@
+"""The `docker` executable that `argosy kind-shim --docker` writes.
+
+kind's nodes are containers, so scripts prepare them with `docker exec` and `docker cp`. This sends those two commands
+to Argosy if they name one of its nodes, and everything else to the real Docker.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+import signal
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final, NamedTuple, NoReturn
+
+from argosy.cli import shim_file
+
+KIND_NODE_NAME: Final = re.compile(r"(?P<cluster>[a-z0-9][a-z0-9.-]*)-(control-plane|worker)\d*")
+ROOT_USERS: Final = ("root", "0", "root:root", "0:0")
+NOT_FOUND_EXIT_CODE: Final = 127
+
+
+class NodeCommand(NamedTuple):
+    """A Docker command that names a container, and the `argosy node` command that does the same in a node."""
+
+    node: str
+    subcommand: str
+    arguments: list[str]
+    unsupported: list[str]
+    """The flags that `argosy node` has no equivalent for."""
+    reads_input: bool = True
+
+
+class _Parser(argparse.ArgumentParser):
+    def __init__(self) -> None:
+        super().__init__(add_help=False, allow_abbrev=False)
+
+    def error(self, message: str) -> NoReturn:
+        raise ValueError(message)
+
+
+def _translate_exec(arguments: Sequence[str]) -> NodeCommand:
+    parser = _Parser()
+    for flags in (("-i", "--interactive"), ("-t", "--tty"), ("-d", "--detach"), ("--privileged",)):
+        parser.add_argument(*flags, action="store_true")
+    for flags in (("-e", "--env"), ("-w", "--workdir"), ("-u", "--user"), ("--env-file",)):
+        parser.add_argument(*flags, action="append", default=[])
+    parser.add_argument("words", nargs=argparse.REMAINDER)
+    given = parser.parse_args(arguments)
+    node, *command = given.words
+    settings = [f"--chdir={path}" for path in given.workdir[-1:]]
+    # A variable without a value gets the caller's, if that is set.
+    settings += [each if "=" in each else f"{each}={os.environ[each]}" for each in given.env if _has_value(each)]
+    is_used = {
+        "--detach": given.detach,
+        "--env-file": given.env_file,
+        "--user": given.user and given.user[-1] not in ROOT_USERS,
+    }
+    unsupported = [flag for flag, value in is_used.items() if value]
+    prefix = ["env", *settings] if settings and command else []
+    return NodeCommand(node, "exec", [node, "--", *prefix, *command], unsupported, given.interactive)
+
+
+def _has_value(variable: str) -> bool:
+    return "=" in variable or variable in os.environ
+
+
+def _translate_cp(arguments: Sequence[str]) -> NodeCommand:
+    flags = [each for each in arguments if each.startswith("-") and each != "-"]
+    source, target = (each for each in arguments if each not in flags)
+    node = (source if re.match(r"[^./][^/]*:", source) else target).partition(":")[0]
+    unsupported = [each for each in arguments if each.startswith("-") and each not in ("-q", "--quiet", "--")]
+    return NodeCommand(node, "cp", [source, target], unsupported)
+
+
+def translate(arguments: Sequence[str]) -> NodeCommand | None:
+    """Return the equivalent of `docker exec` or `docker cp`, or None for any other or malformed command."""
+    try:
+        command, *rest = arguments[1:] if arguments[:1] == ["container"] else arguments
+        translator = {"exec": _translate_exec, "cp": _translate_cp}.get(command)
+        return translator(rest) if translator else None
+    except ValueError:
+        return None
+
+
+def _find_cluster(argosy: Sequence[str], node: str) -> str:
+    """Return the name of the cluster that has this node, or an empty string if there is none."""
+    if not (found := KIND_NODE_NAME.fullmatch(node)):
+        return ""
+    line = [*argosy, "node", "list", f"--name={found['cluster']}"]
+    listed = subprocess.run(line, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    return found["cluster"] if node in listed.stdout.split() else ""
+
+
+def _find_docker() -> Path | None:
+    programs = (Path(directory, "docker").absolute() for directory in os.get_exec_path())
+    runnable = (path for path in programs if path.is_file() and os.access(path, os.X_OK))
+    return next((path for path in runnable if not shim_file.is_shim(path)), None)
+
+
+def _replace_process(line: Sequence[str]) -> NoReturn:
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and the new program would inherit that.
+    os.execvp(line[0], list(line))  # noqa: S606  # no shell is wanted
+
+
+def main(arguments: Sequence[str], *, sudo: bool) -> int:
+    """Replace this process with Argosy or Docker. Return an exit code only if neither can run the command."""
+    argosy = [*(["sudo", "env", f"PATH={os.environ.get('PATH', os.defpath)}"] if sudo else [])]
+    argosy += [sys.executable, "-P", "-m", "argosy.cli"]
+    command = translate(arguments)
+    if command is not None and (cluster := _find_cluster(argosy, command.node)):
+        if command.unsupported:
+            flags = ", ".join(command.unsupported)
+            print(f"docker: {command.node} is a node of Argosy, which does not support {flags}", file=sys.stderr)
+            return 1
+        if not command.reads_input:  # A command would otherwise consume the input of a `while read` loop.
+            os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+        _replace_process([*argosy, "node", command.subcommand, f"--name={cluster}", *command.arguments])
+    if (docker := _find_docker()) is not None:
+        _replace_process([str(docker), *arguments])
+    print("docker: not installed; Argosy's stand-in only runs `exec` and `cp` for existing nodes", file=sys.stderr)
+    return NOT_FOUND_EXIT_CODE
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[2:], sudo=sys.argv[1] == "--sudo"))
