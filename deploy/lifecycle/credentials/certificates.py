@@ -199,7 +199,7 @@ def _ensure_ca(layout: Layout, name: str, common_name: str, host: Host) -> pki.C
     path = f"{layout.pki_dir}/{name}"
     if os.path.exists(path + ".crt"):
         return pki.CertificateAuthority(pki.KeyPair.read(path), host)
-    ca = pki.CertificateAuthority.create(common_name, host)
+    ca = pki.CertificateAuthority.create(common_name[: pki.MAX_STANDARD_COMMON_NAME_BYTES], host)
     ca.key_pair.write(path)
     return ca
 
