@@ -164,7 +164,7 @@ class _Reader:
             report.add_error(("nodes",), "at least one node must have the role control-plane")
             return FileSettings()
         first = self._roles.index(CONTROL_PLANE_ROLE)
-        patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]))
+        patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]), self._roles.count(CONTROL_PLANE_ROLE))
         nodes = self._apply_patches(patches, first)
         features.check_runtime_config(
             report, self._lists("runtimeConfig") + patches.cluster.runtime_config, self._version

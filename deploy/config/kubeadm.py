@@ -97,10 +97,11 @@ class KubeadmPatchReader:
     report.
     """
 
-    def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...]) -> None:
+    def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...], api_servers: int = 1) -> None:
         """Create a reader. `mounts` are those of the first control-plane node, to resolve file paths in flags."""
         self._found = report
         self._mounts = list(mounts)
+        self._api_servers = api_servers
         self.cluster = ClusterPatch()
 
     def read_cluster(self, patches: Sequence[Patch]) -> None:
@@ -221,6 +222,8 @@ class KubeadmPatchReader:
             pass
         elif name in _FILES.get(component, ()):
             self._file(path, name, value)
+        elif name == "audit-log-path" and self._api_servers == 1 and self._host_path(value) != value:
+            self._add("apiserver-1", f"--{name}={self._host_path(value)}")
         elif name in _TUNING[component].split() or name.startswith("audit-log-"):
             self._found.add_note(path, NO_EFFECT_NOTE)
         elif flag := translate_flag(process, name, value):
@@ -276,7 +279,7 @@ class KubeadmPatchReader:
                 self._ipvs((*path, key), value)
             elif key in _PROXY_ADDRESSES:
                 self._proxy_address((*path, key), _PROXY_ADDRESSES[key], str(value))
-            elif key in ("conntrack", "bindAddress", "iptables"):
+            elif key in ("conntrack", "bindAddress", "iptables", "metadata"):
                 self._found.add_note((*path, key), NO_EFFECT_NOTE)
             else:
                 self._report_unsupported((*path, key), value)

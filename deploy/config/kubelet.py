@@ -180,7 +180,7 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
     """
     for key, value in body.items():
         here = (*path, key)
-        if key in _TUNING_FIELDS.split():
+        if key in _TUNING_FIELDS.split() or key == "metadata":
             report.add_note(here, NO_EFFECT_NOTE)
         elif key in _OWN_VALUES:
             if value is not None and value != _OWN_VALUES[key]:

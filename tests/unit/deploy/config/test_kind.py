@@ -468,6 +468,26 @@ def test_a_published_digest_selects_the_version(digest: str, version: str) -> No
     assert node_image.image_version(f"docker.io/kindest/node@sha256:{digest}") == version
 
 
+@pytest.mark.parametrize("kind", ["KubeletConfiguration", "KubeProxyConfiguration"])
+def test_a_patch_may_have_the_metadata_that_old_releases_of_kind_needed(kind: str) -> None:
+    (note,) = read(f"kubeadmConfigPatches: ['{{kind: {kind}, metadata: {{name: config}}}}']").notes
+    assert "metadata: has no effect" in note
+
+
+@pytest.mark.parametrize(
+    ("further", "flags"), [("", ["apiserver-1:--audit-log-path=/host/audit.log"]), (", {}", None)]
+)
+def test_a_single_api_server_writes_its_audit_log_to_a_mount(further: str, flags: list[str] | None) -> None:
+    wanted = read(
+        f"""
+        nodes: [{{extraMounts: [{{hostPath: /host, containerPath: /logs}}]}}{further}]
+        kubeadmConfigPatches:
+        - '{{kind: ClusterConfiguration, apiServer: {{extraArgs: {{audit-log-path: /logs/audit.log}}}}}}'
+        """
+    )
+    assert (wanted.flag_values.get("flag"), bool(wanted.notes)) == (flags, not flags)
+
+
 def test_the_plugins_of_containerd_2_take_effect_or_are_reported() -> None:
     wanted = read(
         """
