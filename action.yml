@@ -67,6 +67,15 @@ inputs:
     description: Do not fail the job when the cluster cannot be removed.
     required: false
     default: "false"
+  name:
+    description: engineerd/setup-kind's name for cluster_name.
+    required: false
+  image:
+    description: engineerd/setup-kind's name for node_image.
+    required: false
+  skipClusterCreation:
+    description: engineerd/setup-kind's name for install_only.
+    required: false
   job_status:
     description: Not to be set. It tells the last step whether the job has failed.
     required: false

@@ -26,6 +26,8 @@ INPUTS_WITHOUT_EFFECT = {
     "registry_enable_delete": "images can always be deleted from the registry",
 }
 """The inputs of helm/kind-action that are accepted with a note."""
+INPUT_ALIASES = {"cluster_name": "name", "node_image": "image", "install_only": "skipClusterCreation"}
+"""The names that engineerd/setup-kind has for these inputs. They have no defaults, so they take precedence."""
 KIND_RELEASE = re.compile(r"v?0\.[1-9]\d\.\d+", re.ASCII)
 """Matches the values of `version` that name kind. Any other is an alias of `argosy_version`."""
 NOT_OBEYED = re.compile(r"Note: (.*(?:whatever image|ignored).*)")
@@ -54,7 +56,8 @@ def get_input(name: str) -> str:
     """Return the value of a GitHub Action input from its `INPUT_*` environment variable, or an empty string if
     unset.
     """
-    return os.environ.get(f"INPUT_{name.upper()}", "").strip()
+    values = (os.environ.get(f"INPUT_{each.upper()}", "").strip() for each in (INPUT_ALIASES.get(name, name), name))
+    return next(filter(None, values), "")
 
 
 def get_boolean_input(name: str) -> bool:

@@ -108,6 +108,13 @@ def test_the_inputs_of_kind_action_are_accepted(tmp_path: Path) -> None:
     assert (job.action("post").returncode, job.lines("ARGOSY_HOSTS_FILE")) == (0, ["::1 theirs"])
 
 
+def test_the_inputs_of_setup_kind_are_aliases(tmp_path: Path) -> None:
+    assert set(steps.INPUT_ALIASES.values()) <= ACTION["inputs"].keys()
+    job = build_job(tmp_path, name="mine", image="kindest/node:v1.34.0")
+    assert job.action("main").returncode == 0
+    assert recorded_calls(tmp_path)[0][:3] == ["up", "--name=mine", "--image=kindest/node:v1.34.0"]
+
+
 def test_docker_is_wrapped_where_it_is_installed(tmp_path: Path) -> None:
     job = build_job(tmp_path, install_only="true")
     (tmp_path / "installed/bin/docker").symlink_to("/bin/true")
