@@ -1,7 +1,8 @@
 """The `docker` executable that `argosy kind-shim --docker` writes.
 
 kind's nodes are containers, so scripts prepare them with `docker exec` and `docker cp`. This sends those two commands
-to Argosy if they name one of its nodes, and everything else to the real Docker.
+to Argosy if they name one of its nodes, adds nodes to the results of some queries (`docker_queries`), and leaves
+everything else to the real Docker.
 """
 
 from __future__ import annotations
@@ -13,12 +14,13 @@ import signal
 import subprocess
 import sys
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, NoReturn
 
 from argosy.cli import shim_file
+from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, FlagParser, find_role, select_nodes
 
-KIND_NODE_NAME: Final = re.compile(r"(?P<cluster>[a-z0-9][a-z0-9.-]*)-(control-plane|worker)\d*")
 ROOT_USERS: Final = ("root", "0", "root:root", "0:0")
 NOT_FOUND_EXIT_CODE: Final = 127
 
@@ -34,16 +36,8 @@ class NodeCommand(NamedTuple):
     reads_input: bool = True
 
 
-class _Parser(argparse.ArgumentParser):
-    def __init__(self) -> None:
-        super().__init__(add_help=False, allow_abbrev=False)
-
-    def error(self, message: str) -> NoReturn:
-        raise ValueError(message)
-
-
 def _translate_exec(arguments: Sequence[str]) -> NodeCommand:
-    parser = _Parser()
+    parser = FlagParser()
     for flags in (("-i", "--interactive"), ("-t", "--tty"), ("-d", "--detach"), ("--privileged",)):
         parser.add_argument(*flags, action="store_true")
     for flags in (("-e", "--env"), ("-w", "--workdir"), ("-u", "--user"), ("--env-file",)):
@@ -79,20 +73,22 @@ def _translate_cp(arguments: Sequence[str]) -> NodeCommand:
 def translate(arguments: Sequence[str]) -> NodeCommand | None:
     """Return the equivalent of `docker exec` or `docker cp`, or None for any other or malformed command."""
     try:
-        command, *rest = arguments[1:] if arguments[:1] == ["container"] else arguments
+        command, *rest = arguments
         translator = {"exec": _translate_exec, "cp": _translate_cp}.get(command)
         return translator(rest) if translator else None
     except ValueError:
         return None
 
 
+def _read_lines(line: Sequence[str]) -> list[str]:
+    return subprocess.run(line, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False).stdout.split()
+
+
 def _find_cluster(argosy: Sequence[str], node: str) -> str:
     """Return the name of the cluster that has this node, or an empty string if there is none."""
-    if not (found := KIND_NODE_NAME.fullmatch(node)):
-        return ""
-    line = [*argosy, "node", "list", f"--name={found['cluster']}"]
-    listed = subprocess.run(line, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    return found["cluster"] if node in listed.stdout.split() else ""
+    found = KIND_NODE_NAME.fullmatch(node)
+    is_known = found and node in _read_lines([*argosy, "node", "list", f"--name={found['cluster']}"])
+    return found["cluster"] if found and is_known else ""
 
 
 def _find_docker() -> Path | None:
@@ -106,22 +102,35 @@ def _replace_process(line: Sequence[str]) -> NoReturn:
     os.execvp(line[0], list(line))  # noqa: S606  # no shell is wanted
 
 
+def _run_in_node(argosy: Sequence[str], cluster: str, command: NodeCommand) -> int:
+    if command.unsupported:
+        flags = ", ".join(command.unsupported)
+        print(f"docker: {command.node} is a node of Argosy, which does not support {flags}", file=sys.stderr)
+        return 1
+    if not command.reads_input:  # A command would otherwise consume the input of a `while read` loop.
+        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    _replace_process([*argosy, "node", command.subcommand, f"--name={cluster}", *command.arguments])
+
+
 def main(arguments: Sequence[str], *, sudo: bool) -> int:
-    """Replace this process with Argosy or Docker. Return an exit code only if neither can run the command."""
-    argosy = [*(["sudo", "env", f"PATH={os.environ.get('PATH', os.defpath)}"] if sudo else [])]
-    argosy += [sys.executable, "-P", "-m", "argosy.cli"]
-    command = translate(arguments)
-    if command is not None and (cluster := _find_cluster(argosy, command.node)):
-        if command.unsupported:
-            flags = ", ".join(command.unsupported)
-            print(f"docker: {command.node} is a node of Argosy, which does not support {flags}", file=sys.stderr)
-            return 1
-        if not command.reads_input:  # A command would otherwise consume the input of a `while read` loop.
-            os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-        _replace_process([*argosy, "node", command.subcommand, f"--name={cluster}", *command.arguments])
-    if (docker := _find_docker()) is not None:
+    """Run a Docker command line. Return its exit code, unless Argosy or Docker replaces this process."""
+    python = [*(["sudo", "env", f"PATH={os.environ.get('PATH', os.defpath)}"] if sudo else [])]
+    python += [sys.executable, "-P", "-m"]
+    argosy, docker = [*python, "argosy.cli"], _find_docker()
+    list_nodes = partial(_read_lines, [*python, "argosy.cli.clusters.kind_program", "get", "nodes", "--all-clusters"])
+    words = list(arguments[1:] if arguments and arguments[0] == "container" else arguments)
+    if (command := translate(words)) is not None and (cluster := _find_cluster(argosy, command.node)):
+        return _run_in_node(argosy, cluster, command)
+    if words[:1] == ["inspect"] and (role := find_role(words[1:], list_nodes)):
+        print(role)
+        return 0
+    if words[:1] in (["ps"], ["ls"]) and (nodes := select_nodes(words[1:], list_nodes)):
+        code = subprocess.run([docker, *arguments], check=False).returncode if docker else 0
+        print(*nodes, sep="\n")
+        return code
+    if docker is not None:
         _replace_process([str(docker), *arguments])
-    print("docker: not installed; Argosy's stand-in only runs `exec` and `cp` for existing nodes", file=sys.stderr)
+    print("docker: not installed; Argosy's stand-in only takes commands for existing nodes", file=sys.stderr)
     return NOT_FOUND_EXIT_CODE
 
 

@@ -59,7 +59,7 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
     made.variables["ARGOSY_CLUSTER"] = NAME
     try:
         done = made.action("main")
-        assert done.returncode == 0, done.stdout
+        assert done.returncode == 0 and "UserWarning" not in done.stdout, done.stdout
         yield made
     finally:
         made.run("argosy down")
@@ -87,10 +87,12 @@ def test_a_command_runs_in_the_node(job: Job) -> None:
     assert f"its nodes: {NODE}" in job.run("argosy node exec kind-control-plane -- true").stdout
 
 
-def test_docker_exec_and_cp_reach_the_node(job: Job) -> None:
+def test_docker_finds_the_node_and_reaches_it(job: Job) -> None:
     script = f"""
+        mkdir empty && ln -s /bin/true empty/docker && PATH=$PWD/empty:$PATH  # In place of this machine's Docker.
         eval "$({sys.executable} -m argosy.cli kind-shim tools --docker)"
-        echo given > sent && docker cp sent {NODE}:/run/sent
+        node=$(docker ps -q --filter label=io.x-k8s.kind.cluster={NAME})
+        echo given > sent && docker cp sent $node:/run/sent
         echo piped | docker exec -i -w /run -e A=b {NODE} sh -c 'cat sent -; echo $A; exit 7'
     """
     done = job.run(script)

@@ -23,7 +23,7 @@ def write_program(path: Path, script: str) -> None:
     ("line", "expected"),
     [
         ("exec n ls -i -- x", "exec n -- ls -i -- x"),
-        ("container exec -it --privileged -u root n sh", "exec n -- sh"),
+        ("exec -it --privileged -u root n sh", "exec n -- sh"),
         ("exec -e A=1 --env=SET -e UNSET -w /etc n ls", "exec n -- env --chdir=/etc A=1 SET=2 ls"),
         ("cp -q ./a:b n:/etc", "cp ./a:b n:/etc"),
         ("cp n:/etc/hosts here", "cp n:/etc/hosts here"),
@@ -39,7 +39,7 @@ def test_commands_are_translated(line: str, expected: str, monkeypatch: pytest.M
     )
 
 
-@pytest.mark.parametrize("line", ["", "container", "exec", "exec --help", "cp a", "build -t exec ."])
+@pytest.mark.parametrize("line", ["", "exec", "exec --help", "cp a", "build -t exec ."])
 def test_other_commands_are_not_translated(line: str) -> None:
     assert docker_program.translate(line.split()) is None
 
@@ -48,10 +48,13 @@ def test_other_commands_are_not_translated(line: str) -> None:
     ("line", "code", "printed"),
     [
         ("exec -i a.b-worker2 cat", 0, "node exec --name=a.b a.b-worker2 -- cat\ninput"),
-        ("exec a.b-worker2 cat", 0, "node exec --name=a.b a.b-worker2 -- cat\n"),
+        ("container exec a.b-worker2 cat", 0, "node exec --name=a.b a.b-worker2 -- cat\n"),
         ("exec -d -u web a.b-worker2 cat", 1, "does not support --detach, --user\n"),
         ("cp - a.b-worker2:/", 1, "does not support -\n"),
         ("exec a.b-worker cat", 3, "real exec a.b-worker cat\n"),
+        ("ps -qf name=a.b", 3, "real ps -qf name=a.b\na.b-worker2\n"),
+        ("""inspect -f '{{ index .Config.Labels "io.x-k8s.kind.role"}}' a.b-worker2""", 0, "worker\n"),
+        ("inspect a.b-worker2", 3, "real inspect a.b-worker2\n"),
         ("build 'a b'", 3, "real build a b\n"),
     ],
 )
@@ -59,7 +62,7 @@ def test_only_commands_for_nodes_reach_argosy(line: str, code: int, printed: str
     kind_shim(tmp_path / "shim", sudo=True, docker=True)
     write_program(tmp_path / "real/docker", 'echo real "$@"; exit 3')
     write_program(
-        tmp_path / "real/sudo", 'shift 6; if [ "$2" = list ]; then echo a.b-worker2; else echo "$@"; cat; fi'
+        tmp_path / "real/sudo", 'shift 6; case $2 in list | nodes) echo a.b-worker2 ;; *) echo "$@"; cat ;; esac'
     )
     done = subprocess.run(
         ["docker", *shlex.split(line)],

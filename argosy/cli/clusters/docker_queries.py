@@ -1,0 +1,76 @@
+"""Answers the `docker ps` and `docker inspect` queries with which scripts and kind's Go library find nodes.
+
+The library's are in pkg/cluster/internal/providers/docker. ko uses them to load images.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+from collections.abc import Callable, Sequence
+from typing import Final, NoReturn
+
+KIND_NODE_NAME: Final = re.compile(r"(?P<cluster>[a-z0-9][a-z0-9.-]*)-(?P<role>control-plane|worker)\d*")
+CLUSTER_LABEL: Final = "io.x-k8s.kind.cluster"
+ROLE_LABEL: Final = "io.x-k8s.kind.role"
+NAME_FORMATS: Final = ("{{.Names}}", "{{.ID}}")
+"""A node's name also serves as its ID."""
+ROLE_FORMAT: Final = f'{{{{index.Config.Labels"{ROLE_LABEL}"}}}}'
+"""The template for a node's role, without its spaces."""
+
+
+class FlagParser(argparse.ArgumentParser):
+    """A parser for a Docker command's flags that raises ValueError, so that Docker can report the mistake."""
+
+    def __init__(self) -> None:
+        super().__init__(add_help=False, allow_abbrev=False)
+
+    def error(self, message: str) -> NoReturn:
+        raise ValueError(message)
+
+
+def select_nodes(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str]]) -> list[str]:
+    """Return the nodes to add to the output of `docker ps` with these flags.
+
+    A query without a filter for names or labels gets none, because cleanup scripts remove whatever it prints.
+    """
+    parser = FlagParser()
+    for flags in (("-a", "--all"), ("-q", "--quiet"), ("--no-trunc",)):
+        parser.add_argument(*flags, action="store_true")
+    parser.add_argument("-f", "--filter", action="append", default=[])
+    parser.add_argument("--format", default="")
+    try:
+        given = parser.parse_args(arguments)
+        names = [re.compile(each.removeprefix("name=")) for each in given.filter if each.startswith("name=")]
+    except (ValueError, re.error):
+        return []
+    others = {each for each in given.filter if not each.startswith("name=") and each != "status=running"}
+    if not (names or others) or not (given.quiet or given.format.replace(" ", "") in NAME_FORMATS):
+        return []
+    return [
+        node
+        for node in list_nodes()
+        if others <= _label_filters(node)
+        and (not names or any(n.search(node) or n.search(f"/{node}") for n in names))
+    ]
+
+
+def _label_filters(node: str) -> set[str]:
+    """Return the label filters that match a node."""
+    found = KIND_NODE_NAME.fullmatch(node)
+    labels = {CLUSTER_LABEL: found["cluster"], ROLE_LABEL: found["role"]} if found else {}
+    return {text for key, value in labels.items() for text in (f"label={key}", f"label={key}={value}")}
+
+
+def find_role(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str]]) -> str:
+    """Return the role that `docker inspect` with these arguments requests for a node, or else an empty string."""
+    parser = FlagParser()
+    parser.add_argument("-f", "--format", default="")
+    parser.add_argument("node")
+    try:
+        given = parser.parse_args(arguments)
+    except ValueError:
+        return ""
+    found = KIND_NODE_NAME.fullmatch(given.node)
+    is_asked = given.format.replace(" ", "") == ROLE_FORMAT
+    return found["role"] if found and is_asked and given.node in list_nodes() else ""
