@@ -19,7 +19,8 @@ from pathlib import Path
 from typing import Final, NamedTuple, NoReturn
 
 from argosy.cli import shim_file
-from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, FlagParser, find_role, select_nodes
+from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, find_role, select_nodes
+from argosy.cli.clusters.flag_parser import FlagParser
 
 ROOT_USERS: Final = ("root", "0", "root:root", "0:0")
 NOT_FOUND_EXIT_CODE: Final = 127

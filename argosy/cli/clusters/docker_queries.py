@@ -5,10 +5,11 @@ The library's are in pkg/cluster/internal/providers/docker. ko uses them to load
 
 from __future__ import annotations
 
-import argparse
 import re
 from collections.abc import Callable, Sequence
-from typing import Final, NoReturn
+from typing import Final
+
+from argosy.cli.clusters.flag_parser import FlagParser
 
 KIND_NODE_NAME: Final = re.compile(r"(?P<cluster>[a-z0-9][a-z0-9.-]*)-(?P<role>control-plane|worker)\d*")
 CLUSTER_LABEL: Final = "io.x-k8s.kind.cluster"
@@ -17,16 +18,6 @@ NAME_FORMATS: Final = ("{{.Names}}", "{{.ID}}")
 """A node's name also serves as its ID."""
 ROLE_FORMAT: Final = f'{{{{index.Config.Labels"{ROLE_LABEL}"}}}}'
 """The template for a node's role, without its spaces."""
-
-
-class FlagParser(argparse.ArgumentParser):
-    """A parser for a Docker command's flags that raises ValueError, so that Docker can report the mistake."""
-
-    def __init__(self) -> None:
-        super().__init__(add_help=False, allow_abbrev=False)
-
-    def error(self, message: str) -> NoReturn:
-        raise ValueError(message)
 
 
 def select_nodes(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str]]) -> list[str]:

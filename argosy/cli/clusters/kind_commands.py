@@ -8,8 +8,9 @@ from __future__ import annotations
 import argparse
 import shlex
 from collections.abc import Mapping, Sequence
-from typing import Final, NoReturn
+from typing import Final
 
+from argosy.cli.clusters.flag_parser import FlagParser
 from argosy.cli.options import program_name
 
 FLAGS: Final = {
@@ -29,11 +30,6 @@ _SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters", "--quie
 _WITH_ARGUMENTS: Final = ("delete clusters", "export logs", "load docker-image", "load image-archive")
 KIND_VERBS: Final = frozenset(command.split()[0] for command in FLAGS) - {"export"}
 """The verbs that only kind has."""
-
-
-class _Parser(argparse.ArgumentParser):
-    def error(self, message: str) -> NoReturn:
-        raise ValueError(message)
 
 
 def suggest_equivalent(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
@@ -75,7 +71,7 @@ def _list_equivalents(verb: str) -> str:
 
 def parse_arguments(command: str, arguments: Sequence[str]) -> argparse.Namespace:
     """Parse the arguments of a kind command. Raises ValueError if they are invalid."""
-    parser = _Parser(add_help=False, allow_abbrev=False)
+    parser = FlagParser()
     parser.add_argument("-n", "--name", default="")
     parser.add_argument("-v", "--verbosity")
     parser.add_argument("-q", "--quiet", action="store_true")
@@ -92,7 +88,7 @@ def parse_arguments(command: str, arguments: Sequence[str]) -> argparse.Namespac
 
 def parse_build_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     """Parse the arguments with which `kind build node-image` builds a release. Raises ValueError for any others."""
-    parser = _Parser(add_help=False, allow_abbrev=False)
+    parser = FlagParser()
     parser.add_argument("-v", "--verbosity")
     parser.add_argument("-q", "--quiet", action="store_true")
     parser.add_argument("--type", choices=["release"])
