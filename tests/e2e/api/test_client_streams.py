@@ -84,7 +84,7 @@ def test_exec_reports_the_exit_of_a_command_that_leaves_its_input_unread(client:
 def test_kubectl_gets_the_result_of_a_command_that_ends_while_its_input_arrives(
     cluster: Cluster, websockets: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The runtime resets its connection, which races with the output. A relay that loses does so one time in four."""
+    """The runtime resets its connection, which races with the output, so the command is repeated."""
     monkeypatch.setenv("KUBECTL_REMOTE_COMMAND_WEBSOCKETS", websockets)
     for _ in range(8):
         assert cluster.kubectl("exec", "-n", NAMESPACE, "-i", "web", "--", "echo", "hi", stdin="x" * 10**7) == "hi\n"
