@@ -37,6 +37,15 @@ def exec_in_node(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
     os.execvpe(line[0], line, _environment())  # noqa: S606
 
 
+def run_in_node(layout: Layout, node: str, command: Sequence[str], stdin: bytes = b"") -> bytes:
+    """Run a command as root in the node, and return its output. Raises NodeError or ConfigError."""
+    line = _inside(layout, node, command)
+    done = subprocess.run(line, env=_environment(), input=stdin, capture_output=True, check=False)
+    if done.returncode:
+        raise NodeError(f"{command[0]} failed in node {node}: {done.stderr.decode(errors='replace').strip()}")
+    return done.stdout
+
+
 def copy_files(layout: Layout, node: str, *, host_path: str, node_path: str, to_node: bool) -> None:
     """Copy between `host_path` on the host and `node_path` in the node, like `cp -a`. Raises NodeError or OSError.
 

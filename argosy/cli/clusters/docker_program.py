@@ -1,8 +1,8 @@
 """The `docker` executable that `argosy kind-shim --docker` writes.
 
 kind's nodes are containers, so scripts prepare them with `docker exec` and `docker cp`. This sends those two commands
-to Argosy if they name one of its nodes, adds nodes to the results of some queries (`docker_queries`), and leaves
-everything else to the real Docker.
+to Argosy if they name one of its nodes, adds nodes to `docker ps` (`docker_queries`), describes them and their
+network (`docker_inspect`), and leaves everything else to the real Docker.
 """
 
 from __future__ import annotations
@@ -19,7 +19,8 @@ from pathlib import Path
 from typing import Final, NamedTuple, NoReturn
 
 from argosy.cli import shim_file
-from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, find_role, select_nodes
+from argosy.cli.clusters import docker_inspect
+from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, select_nodes
 from argosy.cli.clusters.flag_parser import FlagParser
 
 ROOT_USERS: Final = ("root", "0", "root:root", "0:0")
@@ -113,6 +114,21 @@ def _run_in_node(argosy: Sequence[str], cluster: str, command: NodeCommand) -> i
     _replace_process([*argosy, "node", command.subcommand, f"--name={cluster}", *command.arguments])
 
 
+def _run_on_objects(arguments: Sequence[str], docker: Path | None, objects_program: Sequence[str]) -> int | None:
+    """Run an `inspect` or `connect` that is meant for Argosy and return its exit code, or else return None."""
+    try:
+        match arguments:
+            case ["inspect", *rest]:
+                return docker_inspect.inspect(rest, "", objects_program)
+            case ["container" | "network" as object_type, "inspect", *rest]:
+                return docker_inspect.inspect(rest, object_type, objects_program)
+            case ["network", "connect", *rest] if docker:
+                return docker_inspect.connect(rest, docker, objects_program)
+    except subprocess.CalledProcessError:  # The program has printed the reason.
+        return 1
+    return None
+
+
 def main(arguments: Sequence[str], *, sudo: bool) -> int:
     """Run a Docker command line. Return its exit code, unless Argosy or Docker replaces this process."""
     python = [*(["sudo", "env", f"PATH={os.environ.get('PATH', os.defpath)}"] if sudo else [])]
@@ -122,9 +138,8 @@ def main(arguments: Sequence[str], *, sudo: bool) -> int:
     words = list(arguments[1:] if arguments and arguments[0] == "container" else arguments)
     if (command := translate(words)) is not None and (cluster := _find_cluster(argosy, command.node)):
         return _run_in_node(argosy, cluster, command)
-    if words[:1] == ["inspect"] and (role := find_role(words[1:], list_nodes)):
-        print(role)
-        return 0
+    if (code := _run_on_objects(arguments, docker, [*python, "argosy.cli.clusters.docker_objects"])) is not None:
+        return code
     if words[:1] in (["ps"], ["ls"]) and (nodes := select_nodes(words[1:], list_nodes)):
         code = subprocess.run([docker, *arguments], check=False).returncode if docker else 0
         print(*nodes, sep="\n")

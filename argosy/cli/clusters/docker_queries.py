@@ -1,4 +1,4 @@
-"""Answers the `docker ps` and `docker inspect` queries with which scripts and kind's Go library find nodes.
+"""Answers the `docker ps` queries with which scripts and kind's Go library find nodes.
 
 The library's are in pkg/cluster/internal/providers/docker. ko uses them to load images.
 """
@@ -16,8 +16,7 @@ CLUSTER_LABEL: Final = "io.x-k8s.kind.cluster"
 ROLE_LABEL: Final = "io.x-k8s.kind.role"
 NAME_FORMATS: Final = ("{{.Names}}", "{{.ID}}")
 """A node's name also serves as its ID."""
-ROLE_FORMAT: Final = f'{{{{index.Config.Labels"{ROLE_LABEL}"}}}}'
-"""The template for a node's role, without its spaces."""
+NETWORK_NAME: Final = "kind"
 
 
 def select_nodes(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str]]) -> list[str]:
@@ -46,22 +45,12 @@ def select_nodes(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str
     ]
 
 
+def node_labels(node: str) -> dict[str, str]:
+    """Return the labels that kind gives to the container of a node with this name."""
+    found = KIND_NODE_NAME.fullmatch(node)
+    return {CLUSTER_LABEL: found["cluster"], ROLE_LABEL: found["role"]} if found else {}
+
+
 def _label_filters(node: str) -> set[str]:
     """Return the label filters that match a node."""
-    found = KIND_NODE_NAME.fullmatch(node)
-    labels = {CLUSTER_LABEL: found["cluster"], ROLE_LABEL: found["role"]} if found else {}
-    return {text for key, value in labels.items() for text in (f"label={key}", f"label={key}={value}")}
-
-
-def find_role(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str]]) -> str:
-    """Return the role that `docker inspect` with these arguments requests for a node, or else an empty string."""
-    parser = FlagParser()
-    parser.add_argument("-f", "--format", default="")
-    parser.add_argument("node")
-    try:
-        given = parser.parse_args(arguments)
-    except ValueError:
-        return ""
-    found = KIND_NODE_NAME.fullmatch(given.node)
-    is_asked = given.format.replace(" ", "") == ROLE_FORMAT
-    return found["role"] if found and is_asked and given.node in list_nodes() else ""
+    return {text for key, value in node_labels(node).items() for text in (f"label={key}", f"label={key}={value}")}

@@ -56,7 +56,13 @@ def _marker(name: str) -> Path:
     return Path(Layout(name).state_dir, "created-by-kind-shim")
 
 
-def _list_own_clusters() -> list[str]:
+def read_creation_time(name: str) -> float:
+    """Return when the `kind` shim created or adopted a cluster. Raises OSError."""
+    return _marker(name).stat().st_mtime
+
+
+def list_own_clusters() -> list[str]:
+    """Return the clusters that the `kind` shim created or adopted."""
     return [name for name in cluster.list_clusters() if _marker(name).exists()]
 
 
@@ -119,7 +125,7 @@ def _delete_cluster(given: Namespace) -> None:
 def _delete_clusters(given: Namespace) -> None:
     if not given.all and not given.arguments:
         raise UserError("no cluster names provided")
-    names = _list_own_clusters() if given.all else given.arguments
+    names = list_own_clusters() if given.all else given.arguments
     for given.name in names:
         _delete_cluster(given)
     _log(given, f"Deleted clusters: {_format_list(names)}")
@@ -137,12 +143,12 @@ def _print_names(given: Namespace, names: Sequence[str], if_empty: str) -> None:
 
 
 def _get_clusters(given: Namespace) -> None:
-    _print_names(given, _list_own_clusters(), "No kind clusters found.")
+    _print_names(given, list_own_clusters(), "No kind clusters found.")
 
 
 def _get_nodes(given: Namespace) -> None:
     if given.all_clusters:
-        nodes = [node for name in _list_own_clusters() for node in _list_nodes(name)]
+        nodes = [node for name in list_own_clusters() for node in _list_nodes(name)]
         _print_names(given, nodes, "No kind nodes for any cluster.")
     else:
         _print_names(given, _list_nodes(given.name), f'No kind nodes found for cluster "{given.name}".')

@@ -31,7 +31,7 @@ def kind_shim(
     force: Annotated[bool, typer.Option("--force", help="Replace another `kind` in the directory.")] = False,
     kind_version: Annotated[str, typer.Option(help="Version of kind to report, for scripts that require one.")] = "",
     docker: Annotated[
-        bool, typer.Option("--docker", help="Also write a `docker` that sends `exec` and `cp` for nodes to Argosy.")
+        bool, typer.Option("--docker", help="Also write a `docker` that knows the nodes and their network.")
     ] = False,
 ) -> None:
     """Write a `kind` executable that runs Argosy.

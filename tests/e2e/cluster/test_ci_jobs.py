@@ -4,6 +4,7 @@ Argosy is not reinstalled, because tests download nothing.
 
 from __future__ import annotations
 
+import ipaddress
 import json
 import os
 import re
@@ -17,6 +18,7 @@ import pytest
 import yaml
 
 from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import MAX_CLUSTER_NAME_LENGTH, Layout
 from tests.action_runner import Job
 from tests.root import ROOT
@@ -97,6 +99,28 @@ def test_docker_finds_the_node_and_reaches_it(job: Job) -> None:
     """
     done = job.run(script)
     assert (done.returncode, done.stdout) == (7, "given\npiped\nb\n")
+
+
+def test_docker_describes_the_network_and_connects_a_container(job: Job) -> None:
+    if not require_config(Layout(NAME)).uplink:
+        pytest.skip("the cluster has no outbound access")
+    script = f"""
+        mkdir -p engine && echo '#!/bin/sh\ncat container.json' >engine/docker && chmod +x engine/docker
+        PATH=$PWD/engine:$PATH && eval "$({sys.executable} -m argosy.cli kind-shim tools --docker)"
+        docker network connect kind registry
+    """
+    for address in ("192.0.2.6", "192.0.2.7"):  # Only the name is looked up, so nothing needs to listen there.
+        container = {"Name": "/Registry.local", "NetworkSettings": {"Networks": {"bridge": {"IPAddress": address}}}}
+        (job.workspace / "container.json").write_text(json.dumps([container]))
+        run_script(job, script)
+    assert run_script(job, f"tools/docker exec {NODE} getent -s files hosts registry.local").split()[0] == address
+    lookup = "--image busybox:1.35 --restart Never --rm --attach -- nslookup registry.local."
+    found = run_script(job, f"kubectl run lookup {lookup}")
+    assert f"Address: {address}" in found and "NXDOMAIN" not in found
+    node, network = json.loads(run_script(job, f"tools/docker inspect {NODE} kind 2>/dev/null"))
+    node_ip = run_script(job, "kubectl get nodes -o jsonpath={.items[0].status.addresses[0].address}")
+    assert (node["State"]["Running"], node["NetworkSettings"]["Networks"]["kind"]["IPAddress"]) == (True, node_ip)
+    assert ipaddress.ip_address(node_ip) in ipaddress.ip_network(network["IPAM"]["Config"][0]["Subnet"])
 
 
 def test_files_are_copied_in_and_out(job: Job) -> None:

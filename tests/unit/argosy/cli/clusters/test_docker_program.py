@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
 import subprocess
@@ -9,8 +10,34 @@ from pathlib import Path
 
 import pytest
 
-from argosy.cli.clusters import docker_program
+from argosy.cli.clusters import docker_objects, docker_program
 from argosy.cli.machines.kind_shim import kind_shim
+from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
+
+NODE = NodeConfig("a.b-worker2", 2, 1, 1 << 30)
+CONFIG = ClusterConfig(
+    "a.b",
+    nodes=(NODE,),
+    lan="10.78.0.0/16",
+    cluster_cidr="10.244.0.0/16,fd00:10:244::/56",
+    service_cidr="10.96.0.0/16,fd00:10:96::/112",
+)
+OBJECTS = {
+    "networks": {"a.b": docker_objects.build_network(CONFIG)},
+    "containers": {NODE.name: docker_objects.build_container(CONFIG, NODE, is_running=True)},
+}
+REGISTRY = {"Name": "/my-registry", "NetworkSettings": {"Networks": {"bridge": {"IPAddress": "172.17.0.2"}}}}
+DOCKER = f"""case "$*" in
+    "container inspect registry") echo '{json.dumps([REGISTRY])}' ;;
+    "container inspect stopped") echo '[{{}}]' ;;
+    "container inspect missing") echo no such container >&2; exit 1 ;;
+    *) echo real "$@"; exit 3 ;;
+esac"""
+SUDO = f"""shift 6; case $1,$2 in
+    describe,) echo '{json.dumps(OBJECTS)}' ;;
+    *,list | *,nodes) echo a.b-worker2 ;;
+    *) echo "$@"; cat ;;
+esac"""
 
 
 def write_program(path: Path, script: str) -> None:
@@ -54,16 +81,23 @@ def test_other_commands_are_not_translated(line: str) -> None:
         ("exec a.b-worker cat", 3, "real exec a.b-worker cat\n"),
         ("ps -qf name=a.b", 3, "real ps -qf name=a.b\na.b-worker2\n"),
         ("""inspect -f '{{ index .Config.Labels "io.x-k8s.kind.role"}}' a.b-worker2""", 0, "worker\n"),
-        ("inspect a.b-worker2", 3, "real inspect a.b-worker2\n"),
+        ("inspect a.b-worker2 other", 3, "real inspect a.b-worker2 other\n"),
+        ("network inspect a.b-worker2", 3, "real network inspect a.b-worker2\n"),
+        ("container inspect kind", 3, "real container inspect kind\n"),
+        ("inspect a.b-worker2 -f={{.NetworkSettings.Networks.kind.IPAddress}}", 0, "10.78.3.2\n"),
+        ("network inspect -f {{.IPAM.Config}} kind", 0, "[{10.78.0.0/16   map[]} {fd00:10:78:0::/64   map[]}]\n"),
+        ("network inspect kind -f '{{(index .IPAM.Config 0).Gateway}}'", 1, "there is no field Gateway\n"),
+        ("network connect kind registry --alias a,b", 0, "connect a.b 172.17.0.2 my-registry a b\n"),
+        ("network connect kind stopped", 1, "has no IPv4 address; is it running?\n"),
+        ("network connect kind missing", 1, "no such container\n"),
+        ("network connect other registry", 3, "real network connect other registry\n"),
         ("build 'a b'", 3, "real build a b\n"),
     ],
 )
 def test_only_commands_for_nodes_reach_argosy(line: str, code: int, printed: str, tmp_path: Path) -> None:
     kind_shim(tmp_path / "shim", sudo=True, docker=True)
-    write_program(tmp_path / "real/docker", 'echo real "$@"; exit 3')
-    write_program(
-        tmp_path / "real/sudo", 'shift 6; case $2 in list | nodes) echo a.b-worker2 ;; *) echo "$@"; cat ;; esac'
-    )
+    write_program(tmp_path / "real/docker", DOCKER)
+    write_program(tmp_path / "real/sudo", SUDO)
     done = subprocess.run(
         ["docker", *shlex.split(line)],
         env={"PATH": f"{tmp_path}/shim:{tmp_path}/real:{os.defpath}"},

@@ -1,0 +1,94 @@
+"""Answers `docker inspect` for nodes and for the network `kind`, and runs `docker network connect kind`."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from argosy.cli.clusters import go_template
+from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, NETWORK_NAME
+from argosy.cli.clusters.flag_parser import FlagParser
+
+
+class _Subnet(dict[str, str]):
+    """An entry of a network's `IPAM.Config`, which prints as Docker's struct does because scripts cut it up."""
+
+    def __str__(self) -> str:
+        return f"{{{self['Subnet']}   map[]}}"
+
+
+def _describe_clusters(objects_program: Sequence[str]) -> dict[str, Any]:
+    """Return the output of `docker_objects describe`. Raises CalledProcessError."""
+    printed = subprocess.check_output([*objects_program, "describe"], stdin=subprocess.DEVNULL)
+    return dict(json.loads(printed, object_hook=lambda obj: _Subnet(obj) if "Subnet" in obj else obj))
+
+
+def inspect(arguments: Sequence[str], object_type: str, objects_program: Sequence[str]) -> int | None:
+    """Run `docker inspect` and return its exit code, or return None unless all the names are Argosy's.
+
+    `object_type` is `network`, `container`, or empty for both. Raises CalledProcessError.
+    """
+    parser = FlagParser()
+    parser.add_argument("-f", "--format", default="")
+    parser.add_argument("--type", default=object_type)
+    parser.add_argument("names", nargs="+")
+    try:
+        given = parser.parse_intermixed_args(arguments)
+    except ValueError:
+        return None
+    if not all(name == NETWORK_NAME or KIND_NODE_NAME.fullmatch(name) for name in given.names):
+        return None
+    described = _describe_clusters(objects_program)
+    clusters = list(described["networks"])
+    known = described["containers"] if given.type in ("", "container") else {}
+    if clusters and given.type in ("", "network"):
+        known[NETWORK_NAME] = described["networks"][clusters[-1]]
+    if not known.keys() >= set(given.names):
+        return None
+    if len(clusters) > 1 and NETWORK_NAME in given.names:
+        print(f"docker: each Argosy cluster has its own network; this is that of {clusters[-1]}", file=sys.stderr)
+    return _print_objects([known[name] for name in given.names], given.format)
+
+
+def _print_objects(objects: Sequence[Any], template: str) -> int:
+    if template in ("", "json"):
+        print(json.dumps(objects, indent=None if template else 4))
+        return 0
+    try:
+        print(*[go_template.render(template, obj) for obj in objects], sep="\n")
+    except go_template.TemplateError as error:
+        print(f"docker: Argosy cannot apply this --format to {objects[0]['Id']}: {error}", file=sys.stderr)
+        return 1
+    return 0
+
+
+def connect(arguments: Sequence[str], docker: Path, objects_program: Sequence[str]) -> int | None:
+    """Run `docker network connect` and return its exit code, or return None unless the network is Argosy's.
+
+    Raises CalledProcessError.
+    """
+    parser = FlagParser()
+    parser.add_argument("--alias", action="append", default=[])
+    parser.add_argument("network")
+    parser.add_argument("container")
+    try:
+        given = parser.parse_args(arguments)
+    except ValueError:
+        return None
+    if given.network != NETWORK_NAME or not (clusters := _describe_clusters(objects_program)["networks"]):
+        return None
+    printed = subprocess.check_output([docker, "container", "inspect", given.container], stdin=subprocess.DEVNULL)
+    container = json.loads(printed)[0]
+    networks = container.get("NetworkSettings", {}).get("Networks") or {}
+    address = next(filter(None, (endpoint.get("IPAddress") for endpoint in networks.values())), "")
+    if not address:
+        print(f"docker: container {given.container} has no IPv4 address; is it running?", file=sys.stderr)
+        return 1
+    names = [container["Name"].removeprefix("/"), *(name for each in given.alias for name in each.split(","))]
+    for cluster in clusters:
+        subprocess.run([*objects_program, "connect", cluster, address, *names], stdin=subprocess.DEVNULL, check=True)
+    return 0

@@ -1,0 +1,99 @@
+"""Describes the `kind` executable's clusters as Docker would, and connects containers to them.
+
+The `docker` executable runs this module as a separate process, because only this part may need sudo.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+from argosy.base.errors import UserError
+from argosy.base.ip_families import IPV6
+from argosy.cli.clusters import kind_program
+from argosy.cli.clusters.docker_queries import NETWORK_NAME, node_labels
+from argosy.cli.options import enter_cluster, format_error
+from argosy.deploy.lifecycle import cluster_nodes, container_names, launch
+from argosy.deploy.network.lan import IPV6_LINK_PREFIX_BITS
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.layout import LAN_PREFIX_BITS, Layout, address_in_family, lan_ipv6_cidr, node_ip
+from argosy.objects.errors import ApiError
+
+
+def _addresses(config: cluster.ClusterConfig, node: cluster.NodeConfig) -> tuple[str, str]:
+    """Return a node's IPv4 and IPv6 addresses. The latter is empty in an IPv4 cluster."""
+    address = node_ip(node.number, config.lan, config.segments)
+    return address, address_in_family(address, IPV6) if IPV6 in config.ip_families else ""
+
+
+def build_container(config: cluster.ClusterConfig, node: cluster.NodeConfig, *, is_running: bool) -> dict[str, Any]:
+    """Return what `docker inspect` prints for a node."""
+    four, six = _addresses(config, node)
+    endpoint = {"IPAddress": four, "IPPrefixLen": LAN_PREFIX_BITS, "GlobalIPv6Address": six}
+    return {
+        "Id": node.name,
+        "Name": f"/{node.name}",
+        "State": {"Status": "running" if is_running else "exited", "Running": is_running},
+        "Config": {"Hostname": node.name, "Labels": node_labels(node.name)},
+        "NetworkSettings": {"Networks": {NETWORK_NAME: endpoint}},
+    }
+
+
+def build_network(config: cluster.ClusterConfig) -> dict[str, Any]:
+    """Return what `docker network inspect kind` prints for a cluster's LAN.
+
+    It has no gateway, because scripts use that address to reach the host, and the LAN's gateway is not the host.
+    """
+    has_ipv6 = IPV6 in config.ip_families
+    # The fourth group is written out, because scripts copy the first four.
+    ipv6_subnet = lan_ipv6_cidr(config.lan).replace("::/48", f":0::/{IPV6_LINK_PREFIX_BITS}")
+    addresses = {node.name: _addresses(config, node) for node in config.nodes}
+    return {
+        "Name": NETWORK_NAME,
+        "Id": NETWORK_NAME,
+        "Driver": "bridge",
+        "EnableIPv6": has_ipv6,
+        "IPAM": {"Config": [{"Subnet": subnet} for subnet in (config.lan, ipv6_subnet)[: 1 + has_ipv6]]},
+        "Containers": {
+            name: {
+                "Name": name,
+                "IPv4Address": f"{four}/{LAN_PREFIX_BITS}",
+                "IPv6Address": six and f"{six}/{IPV6_LINK_PREFIX_BITS}",
+            }
+            for name, (four, six) in addresses.items()
+        },
+    }
+
+
+def _describe_clusters() -> dict[str, Any]:
+    """Return the network of each cluster, oldest first, and the nodes of all of them."""
+    networks, containers = {}, {}
+    for name in sorted(kind_program.list_own_clusters(), key=kind_program.read_creation_time):
+        layout = Layout(name)
+        config = cluster.require_config(layout)
+        if not config.is_on_lan:
+            continue
+        running = cluster_nodes.node_pids(layout) if launch.is_running(layout) else {}
+        networks[name] = build_network(config)
+        for node in config.nodes:
+            containers[node.name] = build_container(config, node, is_running=node.name in running)
+    return {"networks": networks, "containers": containers}
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run `describe` or `connect CLUSTER ADDRESS NAME…`, and return the exit code."""
+    try:
+        if arguments[0] == "describe":
+            print(json.dumps(_describe_clusters()))
+        else:
+            container_names.add_container(enter_cluster(arguments[1]), arguments[2], arguments[3:])
+    except (UserError, ApiError, ValueError, OSError) as error:
+        print(f"docker: {format_error(error)}", file=sys.stderr)
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
