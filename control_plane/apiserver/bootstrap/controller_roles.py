@@ -198,6 +198,7 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("list watch", "", "nodes"),
         rule("list watch", "discovery.k8s.io", "endpointslices"),
         rule("list watch", "coordination.k8s.io", "leases"),
+        rule("list watch", "apps", "deployments"),
         WRITE_EVENTS_RULE,
     ),
     "statefulset-controller": (

@@ -7,12 +7,13 @@ its addresses. Another node is elected when that Lease expires, or as soon as th
 released them.
 
 When disabled, the controller releases its own Services and leaves all others alone, so that a cloud controller can
-manage them.
+manage them. It does the same while MetalLB is installed, because the two would keep replacing each other's addresses.
 """
 
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -20,7 +21,7 @@ from argosy.base import booleans
 from argosy.base.ip_families import canonical_host, first_in_family, ip_family
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.service import pods
-from argosy.lookup.resource_names import ENDPOINT_SLICES, LEASES, NODES, SERVICES
+from argosy.lookup.resource_names import DEPLOYMENTS, ENDPOINT_SLICES, LEASES, NODES, SERVICES
 from argosy.objects import conditions, load_balancer, meta
 from argosy.objects.endpoint_slice import index_by_service
 from argosy.objects.errors import ApiError
@@ -39,6 +40,12 @@ BALANCER_INDEX: Final = "balancer-node"
 SLICE_SERVICE_INDEX: Final = "slices-of-service"
 ALL_BALANCERS_KEY: Final = "all"
 AWAITING_NODE_KEY: Final = "waiting"
+METALLB_INDEX: Final = "metallb"
+METALLB_LABELS: Final = (
+    {"app": "metallb", "component": "controller"},
+    {"app.kubernetes.io/name": "metallb", "app.kubernetes.io/component": "controller"},
+)
+"""The labels of MetalLB's controller in its manifests and in its chart."""
 RETRY_DELAY_S: Final = 1.0
 POOL_EXHAUSTED_RETRY_S: Final = 30.0
 
@@ -48,7 +55,7 @@ class ServiceLbController(Controller):
 
     name = "service-lb-controller"
     event_source = "service-controller"
-    watches = (SERVICES, NODES, ENDPOINT_SLICES, LEASES)
+    watches = (SERVICES, NODES, ENDPOINT_SLICES, LEASES, DEPLOYMENTS)
     writes = (SERVICES,)
 
     def __init__(self, context: Context) -> None:
@@ -59,6 +66,7 @@ class ServiceLbController(Controller):
         self._nodes = self.informer(NODES)
         self._slices = self.informer(ENDPOINT_SLICES)
         self._leases = self.informer(LEASES)
+        self._deployments = self.informer(DEPLOYMENTS)
         self._recently_allocated: dict[str, str] = {}
         """The Service key for each newly allocated address, kept until the cache shows the allocation."""
         self._renewed: dict[str, tuple[object, float]] = {}
@@ -80,6 +88,14 @@ class ServiceLbController(Controller):
             added=self._slice_changed, updated=lambda _old, new: self._slice_changed(new), deleted=self._slice_changed
         )
         self._leases.add_handler(added=self._lease_changed, updated=lambda _old, new: self._lease_changed(new))
+        self._deployments.add_index(METALLB_INDEX, _index_metallb)
+        self._deployments.add_handler(
+            added=self._deployment_changed, updated=self._deployment_changed, deleted=self._deployment_changed
+        )
+
+    def _deployment_changed(self, *versions: JsonObject) -> None:
+        if any(map(_index_metallb, versions)):
+            self._enqueue_all()
 
     def _service_changed(self, service: JsonObject) -> None:
         for address in load_balancer.ingress_ips(service):
@@ -133,7 +149,8 @@ class ServiceLbController(Controller):
         service = self._services.get(key)
         if service is None or self.is_behind(key):
             return None
-        if not load_balancer.needs_address(service) or not self.config.load_balancer:
+        is_active = self.config.load_balancer and not self._deployments.by_index(METALLB_INDEX, METALLB_INDEX)
+        if not load_balancer.needs_address(service) or not is_active:
             return await self._release(service)
         if not self._pools:
             # Without a pool the Service stays pending, as it does upstream without a cloud provider.
@@ -359,6 +376,15 @@ def _balancers(service: JsonObject) -> tuple[str, ...]:
         return ()
     node, leaving = load_balancer.assigned_node(service)
     return (ALL_BALANCERS_KEY, AWAITING_NODE_KEY) if leaving or not node else (ALL_BALANCERS_KEY,)
+
+
+def _index_metallb(deployment: JsonObject) -> tuple[str, ...]:
+    """Return an index key if this is MetalLB's controller and no `--lb-class` limits the Services that it handles."""
+    if not any(labels.items() <= meta.labels(deployment).items() for labels in METALLB_LABELS):
+        return ()
+    containers = meta.spec(meta.spec(deployment).get("template") or {}).get("containers") or ()
+    arguments = [argument for container in containers for argument in container.get("args") or ()]
+    return () if any(re.fullmatch(r"--?lb-class(=.+)?", argument) for argument in arguments) else (METALLB_INDEX,)
 
 
 def _is_usable(node: JsonObject) -> bool:

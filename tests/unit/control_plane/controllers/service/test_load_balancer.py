@@ -326,6 +326,33 @@ async def test_disabled_controller_releases_its_addresses(world: World, lan: Lan
     assert (meta.finalizers(obj), meta.annotations(obj)) == ([], {})
 
 
+def metallb(labels: dict[str, str], *args: str) -> JsonObject:
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "controller", "namespace": "metallb-system", "labels": labels},
+        "spec": {"template": {"spec": {"containers": [{"name": "controller", "args": ["--port=7472", *args]}]}}},
+    }
+
+
+@scene(run_on_lan)
+async def test_metallb_takes_over_while_it_is_installed(world: World, lan: Lan) -> None:
+    world.api.put("services", service())
+    world.api.put("deployments", metallb({"app": "metallb", "component": "controller"}, "--lb-class=mine"))
+    await world.settle(4.0)
+    assert lan.holders("10.77.200.1")
+    chart = {"app.kubernetes.io/name": "metallb", "app.kubernetes.io/component": "controller"}
+    world.api.put("deployments", metallb(chart))
+    await world.settle(10.0)
+    assert (lan.holders("10.77.200.1"), address_of(get_service(world))) == ([], "")
+    world.api.change("services", "default/web", {"status": {"loadBalancer": {"ingress": [{"ip": "10.77.255.1"}]}}})
+    await world.settle(4.0)
+    assert address_of(get_service(world)) == "10.77.255.1"
+    await world.client.resource("apps", "v1", "deployments").delete("controller", namespace="metallb-system")
+    await world.settle(4.0)
+    assert lan.holders("10.77.200.1")
+
+
 @scene(run_on_lan)
 async def test_deleted_service_keeps_its_finalizer_until_the_address_is_released(world: World, lan: Lan) -> None:
     world.api.put("services", service())
