@@ -65,6 +65,16 @@ def check_vxlan_support(config: ClusterConfig) -> None:
             raise PreflightError(str(error)) from None
 
 
+def check_mounts(config: ClusterConfig) -> None:
+    """Raise PreflightError if an extra mount of a node is impossible."""
+    from argosy.deploy.nodes.boot import find_mount_problem
+
+    for node in config.nodes:
+        for mount in node.mounts:
+            if problem := find_mount_problem(mount.source, mount.target):
+                raise PreflightError(f"node {node.name}: {problem}; choose another path")
+
+
 def check_ipvs_support(config: ClusterConfig) -> None:
     """Raise PreflightError if kube-proxy is to use IPVS and this machine cannot."""
     if config.proxy_mode == "ipvs" and (problem := ipvs_support.find_problem()):

@@ -42,6 +42,10 @@ SECURITYFS = "/sys/kernel/security"
 APPARMOR_PARSER = "/sbin/apparmor_parser"
 OWN_DIRS = ("/proc", "/sys", "/dev", "/run", "/tmp", "/var")  # noqa: S108
 """The directories in which a node sees nothing of the host's disks."""
+KERNEL_PATHS = re.compile(r"/(sys|dev|dev/pts|(proc|sys/fs/cgroup)(/.*)?)")
+"""The paths that no extra mount may replace."""
+FIXED_DIRS = re.compile(r"/sys/|/dev/(?!shm/)")
+"""The directories in which an extra mount needs an existing target."""
 PRIVATE_VAR_DIRS = ("lib/containerd", "lib/kubelet", "lib/cni", "lib/local-path", "log/pods", "log/containers")
 """The directories under /var that are private to the node on a joined machine."""
 PRIVATE_RUN_DIRS = ("/run/containerd", "/run/cni", "/run/argosy")
@@ -103,7 +107,7 @@ def bind_mount(source: str, target: str, *, read_only: bool = False, tree: int |
     """
     if os.path.isdir(source):
         os.makedirs(target, exist_ok=True)
-    else:
+    elif not os.path.exists(target):
         os.makedirs(os.path.dirname(target), exist_ok=True)
         with open(target, "ab"):
             pass
@@ -315,11 +319,37 @@ def build_root(spec: BootSpec) -> str:
     for path, _ in spec.get("covers", ()):
         os.makedirs(root + path, exist_ok=True)
     mount_private_dirs(spec, writes_dir, root)
+    mount_kernel_filesystems(root, spec)
     for source, target, writable in spec["binds"]:
-        bind_mount(source, root + target, read_only=not writable, tree=trees.pop((source, target), None))
-        if propagation.get(target) == "HostToContainer":
-            mount("none", root + target, flags=MS_REC | MS_SLAVE)
+        tree = trees.pop((source, target), None)
+        if _needs_bind_mount(source, target, root):
+            bind_mount(source, root + target, read_only=not writable, tree=tree)
+            if propagation.get(target) == "HostToContainer":
+                mount("none", root + target, flags=MS_REC | MS_SLAVE)
+        elif tree is not None:
+            os.close(tree)
     return root
+
+
+def find_mount_problem(source: str, target: str, root: str = "") -> str:
+    """Return why the host's `source` cannot be mounted at `target` in the node at `root`, or an empty string."""
+    target = os.path.normpath(target)
+    if KERNEL_PATHS.fullmatch(target):
+        is_own = os.path.normpath(source) == target
+        return "" if is_own else f"cannot mount {source} at {target}, which belongs to the node's kernel file systems"
+    # Creating it is impossible in /sys, and would change the host's /dev.
+    if FIXED_DIRS.match(target) and not os.path.exists(root + target):
+        return f"cannot mount {source} at {target}, which does not exist and cannot be created"
+    return ""
+
+
+def _needs_bind_mount(source: str, target: str, root: str) -> bool:
+    """Return False if the mount is impossible, or the node has `source` or its own instance of it there already."""
+    if problem := find_mount_problem(source, target, root):
+        print(problem, flush=True)  # Earlier releases accepted such mounts, and their clusters must still start.
+    if problem or KERNEL_PATHS.fullmatch(os.path.normpath(target)):
+        return False
+    return not (FIXED_DIRS.match(target) and os.path.samefile(source, root + target))
 
 
 def mount_on_host_root(spec: BootSpec) -> None:
@@ -466,7 +496,6 @@ def become_init(spec: BootSpec) -> None:
         mount_on_host_root(spec)
     else:
         root = build_root(spec)
-        mount_kernel_filesystems(root, spec)
     for path, text in spec["files"].items():
         target = root + path
         os.makedirs(os.path.dirname(target), exist_ok=True)

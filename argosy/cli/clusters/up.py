@@ -344,6 +344,7 @@ def _new_cluster(
     preflight.check_vxlan_support(config)
     preflight.check_ipv6_support(config)
     preflight.check_ipvs_support(config)
+    preflight.check_mounts(config)
     external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=uplink)
     cleanup.remove_leftovers(layout, progress.step)
     return config

@@ -6,13 +6,16 @@ import json
 import os
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
+from argosy.deploy.machine import preflight
 from argosy.deploy.machine.preflight import file_system_type
 from argosy.deploy.nodes import mount_leftovers, node
 from argosy.deploy.nodes.boot import MountPointRecorder, list_private_var_dirs, remove_stale_files
+from argosy.deploy.spec.cluster import ClusterConfig, Mount, NodeConfig
 from argosy.deploy.spec.layout import Layout
 
 DISK = "/srv/a disk: one,two"
@@ -38,9 +41,10 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def boot(folder: Path, then: str, **files: str) -> str:
+def boot(folder: Path, then: str, binds: Sequence[tuple[str, str, bool]] = (), **files: str) -> str:
     """Set up a node's root in a new mount namespace, and run a script that sees it as `root`."""
-    spec = {"folder": str(folder / "node"), "disks": ["/srv", DISK], "binds": [], "files": files}
+    spec = {"folder": str(folder / "node"), "disks": ["/srv", DISK], "binds": binds, "files": files}
+    spec |= {"unified": False, "hierarchies": []}
     line = ["unshare", "--mount", sys.executable, "-c", SCRIPT + then, node.BOOT_SCRIPT, json.dumps(spec)]
     done = subprocess.run(line, capture_output=True, text=True, timeout=30, check=False)
     assert done.returncode == 0, done.stderr
@@ -78,6 +82,30 @@ def test_files_that_the_last_boot_wrote_do_not_stay(folder: Path) -> None:
     written = "os.makedirs(root + '/etc/argosy', exist_ok=True); open(root + '/etc/argosy/old', 'w').write('x')"
     boot(folder, written, **{"/etc/argosy/old": "x"})
     assert boot(folder, "print(os.path.exists(root + '/etc/argosy/old'))").strip() == "False"
+
+
+@pytest.mark.root
+def test_mounts_inside_kernel_file_systems_are_visible(folder: Path) -> None:
+    (folder / "source").mkdir()
+    (folder / "source/file").touch()
+    targets = ["/sys/kernel", "/dev/shm", "/dev/shm/new"]
+    binds = [
+        ("/sys", "/sys/", True),
+        ("/srv", "/proc", True),
+        *((f"{folder}/source", target, True) for target in targets),
+    ]
+    assert boot(folder, f"print([t for t in {targets} if 'file' not in os.listdir(root + t)])", binds).endswith(
+        "file systems\n[]\n"
+    )
+
+
+@pytest.mark.parametrize(
+    "target", ["/proc", "/proc/sys", "/sys", "/sys/fs/cgroup/cpu", "/sys/new", "/dev", "/dev/new"]
+)
+def test_mounts_that_cannot_work_are_rejected(target: str) -> None:
+    config = ClusterConfig("c", nodes=(NodeConfig("n", 1, 1, 1, mounts=(Mount("/srv", target),)),))
+    with pytest.raises(preflight.PreflightError, match=f"node n: cannot mount /srv at {target}, "):
+        preflight.check_mounts(config)
 
 
 def test_mount_points_created_on_the_host_are_removed_with_the_last_node(
