@@ -32,6 +32,7 @@ KIND_RELEASE = re.compile(r"v?0\.[1-9]\d\.\d+", re.ASCII)
 """Matches the values of `version` that name kind. Any other is an alias of `argosy_version`."""
 NOT_OBEYED = re.compile(r"Note: (.*(?:whatever image|ignored).*)")
 """Matches the notes of `argosy up` which mean that the job may not test what its workflow says."""
+DEFAULT_CLUSTER_NAME = "chart-testing"
 DEFAULT_REGISTRY_NAME = "kind-registry"
 HOSTS_FILE = Path(os.environ.get("ARGOSY_HOSTS_FILE", "/etc/hosts"))
 """Tests name a file of their own."""
@@ -58,6 +59,12 @@ def get_input(name: str) -> str:
     """
     values = (os.environ.get(f"INPUT_{each.upper()}", "").strip() for each in (INPUT_ALIASES.get(name, name), name))
     return next(filter(None, values), "")
+
+
+def get_cluster_name() -> str:
+    """Return the cluster's name. A workflow with setup-kind's `image` input gets that Action's default."""
+    name = get_input("cluster_name")
+    return "kind" if name == DEFAULT_CLUSTER_NAME and get_input("image") and not get_input("name") else name
 
 
 def get_boolean_input(name: str) -> bool:
@@ -157,7 +164,7 @@ def argosy_version() -> str:
 def cluster_flags() -> list[str]:
     """Return the `--name` and optional `--kubeconfig` flags that select the cluster given in the action's inputs."""
     file = get_input("kubeconfig")
-    return [f"--name={get_input('cluster_name')}", *([f"--kubeconfig={file}"] if file else [])]
+    return [f"--name={get_cluster_name()}", *([f"--kubeconfig={file}"] if file else [])]
 
 
 def install_dir() -> Path:
@@ -283,7 +290,7 @@ def install_kubectl(version: str, directory: Path) -> None:
 
 def main() -> None:
     """Install Argosy and start the cluster. Raises StepError on error."""
-    flags, name, kubectl = up_flags(), get_input("cluster_name"), kubectl_version()
+    flags, name, kubectl = up_flags(), get_cluster_name(), kubectl_version()
     get_boolean_input("ignore_failed_clean")
     is_install_only, argosy = get_boolean_input("install_only"), install()
     has_kind = install_kind(argosy.parent)

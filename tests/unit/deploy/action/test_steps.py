@@ -115,6 +115,12 @@ def test_the_inputs_of_setup_kind_are_aliases(tmp_path: Path) -> None:
     assert recorded_calls(tmp_path)[0][:3] == ["up", "--name=mine", "--image=kindest/node:v1.34.0"]
 
 
+def test_a_workflow_for_setup_kind_gets_its_default_name(tmp_path: Path) -> None:
+    job = build_job(tmp_path, image="kindest/node:v1.34.0")
+    assert job.action("main").returncode == 0
+    assert recorded_calls(tmp_path)[0][:2] == ["up", "--name=kind"]
+
+
 def test_docker_is_wrapped_where_it_is_installed(tmp_path: Path) -> None:
     job = build_job(tmp_path, install_only="true")
     (tmp_path / "installed/bin/docker").symlink_to("/bin/true")
