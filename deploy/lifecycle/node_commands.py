@@ -12,6 +12,7 @@ from argosy.base.errors import UserError
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.linux import cgroups, programs
+from argosy.deploy.nodes.node import CRICTL_PATH
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 
@@ -83,4 +84,5 @@ def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
 def _environment() -> dict[str, str]:
     """Return a clean environment for the node, because the caller's variables refer to host paths."""
     terminal = {"TERM": os.environ["TERM"]} if "TERM" in os.environ else {}
-    return {"PATH": programs.SYSTEM_PATH, "HOME": "/root", "LANG": "C.UTF-8", **terminal}
+    path = f"{programs.SYSTEM_PATH}:{os.path.dirname(CRICTL_PATH)}"
+    return {"PATH": path, "HOME": "/root", "LANG": "C.UTF-8", **terminal}

@@ -12,6 +12,7 @@ import importlib.util
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable
@@ -37,6 +38,8 @@ from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
 from argosy.deploy.spec.topology import NodeLocation, Topology
 from argosy.pod_network import third_party_cni
 
+CRICTL_PATH: Final = "/run/argosy/bin/crictl"
+"""Its directory is last on the PATH of `argosy node exec`, so that a real crictl takes precedence."""
 BOOT_SCRIPT: Final = str(Path(__file__).with_name("boot.py"))
 NODE_PKI_DIR: Final = "/etc/kubernetes/pki"
 STATIC_POD_DIR: Final = "/etc/kubernetes/manifests"
@@ -244,6 +247,13 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
     }
 
 
+def _build_crictl_script() -> str:
+    command = ["env", f"PYTHONPATH={IMPORT_ROOT}", sys.executable, "-P", "-m", "argosy.node_agent.crictl"]
+    command += [f"--runtime-endpoint=unix://{containerd.SOCKET_PATH}"]
+    command += [f"--loopback-registry-hosts={loopback_registries.LOOPBACK_FALLBACK_DIR}"]
+    return f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n'
+
+
 def build_boot_files(config: ClusterConfig, topology: Topology, node: NodeConfig) -> dict[str, str]:
     """Return the files to write into the node's root at boot, by path."""
     cni_bin = containerd.cni_bin_dir()
@@ -253,6 +263,7 @@ def build_boot_files(config: ClusterConfig, topology: Topology, node: NodeConfig
     resolver += [f"options {' '.join(here.resolver_options)}"] if here.resolver_options else []
     return {
         SERVICES_FILE: json.dumps(build_service_specs(config, topology, node, cni_bin), indent=1),
+        **({CRICTL_PATH: _build_crictl_script()} if config.is_on_lan else {}),
         "/etc/hostname": node.name + "\n",
         "/etc/hosts": here.etc_hosts,
         "/etc/resolv.conf": "\n".join([*resolver, ""]),
@@ -291,7 +302,7 @@ def build_boot_spec(
         "covers": [] if config.has_builtin_cni else containerd.third_party_cni_dirs(),
         "files": {**build_boot_files(config, topology, node), **private},
         "private": [*private, SERVICES_FILE],  # a proxy's address may hold a password
-        "executable": [containerd.CRUN_WRAPPER_PATH],
+        "executable": [containerd.CRUN_WRAPPER_PATH, CRICTL_PATH],
         "init": [sys.executable, "-s", "-S", "-P", "-m", "argosy.node_agent.init", SERVICES_FILE],
         "environment": {
             "PATH": programs.SYSTEM_PATH,

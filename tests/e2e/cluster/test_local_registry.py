@@ -107,6 +107,18 @@ def test_pushed_image_is_pulled_by_the_same_name(small: Cluster, ports: Ports) -
     assert read_registry_hosting(small) == f'host: "localhost:{ports.own}"\n'
 
 
+def test_crictl_pulls_lists_and_removes_an_image(small: Cluster, ports: Ports) -> None:
+    RegistryClient(ports.own).push("early", "2", image("early", "own"))
+    name, crictl = f"localhost:{ports.own}/early", "/run/argosy/bin/crictl"  # The host may have a real one.
+    script = (
+        f"{crictl} pull {name}:2; {crictl} images; {crictl} rmi {name}:2; {crictl} rmi {name}:2 2>&1 || echo failed"
+    )
+    node = small.get("nodes")["items"][0]["metadata"]["name"]
+    pulled, *rows, deleted, error, failed = small.argosy("node exec", node, "--", "sh", "-ec", script).splitlines()
+    assert [name, "2", pulled.partition("sha256:")[2][:13]] in [row.split()[:3] for row in rows]
+    assert (deleted, error, failed) == (f"Deleted: {name}:2", f"crictl: no such image {name}:2", "failed")
+
+
 def test_both_registry_setups_from_kinds_guide_work(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:
     serve(ports.mirrored, "mirrored", private=True)
     serve(ports.mounted, "mounted")
