@@ -28,12 +28,11 @@ from argosy.deploy.config import checks, containerd_patches, features, json_patc
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.kubeadm import KubeadmPatchReader
 from argosy.deploy.config.kubeadm_patches import KUBELET, Patch, PatchParser, PatchText
-from argosy.deploy.spec.cluster import PROXY_MODES, Mount, check_node_name
+from argosy.deploy.spec.cluster import CONTROL_PLANE_LABEL, PROXY_MODES, Mount, check_node_name
 from argosy.deploy.spec.layout import DEFAULT_CLUSTER_NAME, check_cluster_name
 
 API_VERSION: Final = "kind.x-k8s.io/v1alpha4"
 CONTROL_PLANE_ROLE: Final = "control-plane"
-ROLE_LABEL: Final = "node-role.kubernetes.io/control-plane"
 EXCLUDE_FROM_LB_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 KIND_VOLUME_DIR: Final = "/var/local-path-provisioner"
 """Where kind keeps the data of PVCs. Projects mount a host directory there to keep it or to choose its disk."""
@@ -254,9 +253,13 @@ class _Reader:
             self._image(("nodes", number, "image"), node["image"])
         labels, taints = {**node.get("labels", {}), **patch.labels}, patch.taints
         if role == CONTROL_PLANE_ROLE:
-            labels = {ROLE_LABEL: "", **({EXCLUDE_FROM_LB_LABEL: ""} if "worker" in self._roles else {}), **labels}
+            labels = {
+                CONTROL_PLANE_LABEL: "",
+                **({EXCLUDE_FROM_LB_LABEL: ""} if "worker" in self._roles else {}),
+                **labels,
+            }
             if taints is None and "worker" in self._roles:
-                taints = [f"{ROLE_LABEL}=:NoSchedule"]
+                taints = [f"{CONTROL_PLANE_LABEL}=:NoSchedule"]
         before = self._roles[:number].count(role)
         name = f"{self._name}-{role}{before + 1 if before else ''}"
         try:

@@ -16,7 +16,7 @@ from argosy import logs
 from argosy.base.ip_families import IPV6, first_in_family, ip_family
 from argosy.base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import netns
-from argosy.deploy.network import lan_cidrs, machine_link, pod_bridge, segments
+from argosy.deploy.network import api_forwarding, lan_cidrs, machine_link, pod_bridge, segments
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
     LAN_CIDR,
@@ -291,6 +291,8 @@ class Lan:
             )
             if self._is_segmented:
                 segments.route_via_gateway(layout.netns_name(member.name), member.ip, self._lan, ipv6=self._has_ipv6)
+            if member.api_server_ip:
+                api_forwarding.install_rules(path, member.ip, member.api_server_ip)
             if member.is_node and self._pod_bridges:
                 pod_bridge.ensure_pod_bridge(path, self._pods)
             self._mark(member.name)

@@ -47,6 +47,7 @@ PROXY_MODES: Final = ("iptables", "nftables", "ipvs", "none")
 GATEWAY_FLAG: Final = "--gateway-api"
 CHAOS_MESH_FLAG: Final = "--chaos-mesh"
 SNAPSHOTS_FLAG: Final = "--volume-snapshots"
+CONTROL_PLANE_LABEL: Final = "node-role.kubernetes.io/control-plane"
 
 
 class ConfigError(UserError):
@@ -114,6 +115,11 @@ class NodeConfig:
     def should_run(self) -> bool:
         """Whether the node should be running, which it should unless it is marked as crashed or is being removed."""
         return not self.crashed and not self.leaving
+
+    @property
+    def is_control_plane(self) -> bool:
+        """Whether it has the label of a control-plane node, as in a cluster from a kind file."""
+        return any(label.partition("=")[0] == CONTROL_PLANE_LABEL for label in self.labels)
 
     @property
     def provider_id(self) -> str:

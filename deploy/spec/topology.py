@@ -66,6 +66,8 @@ class NetworkMember:
     """Additional addresses and CIDRs that belong to it."""
     nginx_source_ips: tuple[str, ...] = ()
     """The source addresses for nginx's connections to pods, if routes must select them."""
+    api_server_ip: str = ""
+    """For a control-plane node on a LAN, the address of the API server to which it forwards the API's port."""
 
 
 @dataclass(frozen=True)
@@ -217,15 +219,20 @@ def build_lan_topology(layout: Layout, config: ClusterConfig, host_dns: HostDnsC
     upstream = (UPLINK_DNS,) if config.uplink else ()
     # Pods with dnsPolicy Default use the node's resolvers, and cannot reach the first without IPv4.
     resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.ip_families else upstream
+    node_ips = {
+        item.name: lan_addresses(config, node_ip(item.number, config.lan, config.segments)) for item in config.nodes
+    }
+    api_names = [item.name for item in list_api_nodes(config)]
     nodes = {
         item.name: NodeLocation(
-            ips=(ips := lan_addresses(config, node_ip(item.number, config.lan, config.segments))),
+            ips=node_ips[item.name],
             namespace=layout.netns_path(item.name),
             # Without an uplink, lookups must fail at once instead of timing out.
             nameservers=resolvers or (LOOPBACK,),
             search_domains=config.dns_search or (host_dns.search_domains if upstream else ()),
             resolver_options=host_dns.resolver_options if upstream else (),
-            etc_hosts=_localhost(config) + _hosts(ips, item.name),
+            etc_hosts=_localhost(config)
+            + "".join(_hosts(node_ips[name], name) for name in dict.fromkeys([item.name, *api_names])),
         )
         for item in config.nodes
     }
@@ -262,7 +269,17 @@ def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
 
 def node_network_member(config: ClusterConfig, node: NodeConfig) -> NetworkMember:
     """Return a node's name and IP address as a member of the cluster's network."""
-    return NetworkMember(node.name, config.address or node_ip(node.number, config.lan, config.segments), is_node=True)
+    address = config.address or node_ip(node.number, config.lan, config.segments)
+    api_server_ip = ""
+    if node.is_control_plane and node in (fronts := list_api_nodes(config)):
+        number = fronts.index(node) % config.apiservers + 1
+        api_server_ip = lan_addresses(config, control_plane_ip(number, config.lan))[0]
+    return NetworkMember(node.name, address, is_node=True, api_server_ip=api_server_ip)
+
+
+def list_api_nodes(config: ClusterConfig) -> list[NodeConfig]:
+    """Return the nodes at whose names and addresses the API is also served, as on kind's control-plane nodes."""
+    return [node for node in config.nodes if node.is_control_plane] if config.is_on_lan else []
 
 
 def _control_member(config: ClusterConfig, control: ControlPlaneLocation, number: int) -> NetworkMember:

@@ -23,7 +23,7 @@ from argosy.base.component_pods import SUPERVISOR_USER
 from argosy.deploy.spec.addon_objects import METRICS_HOST
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import EXTERNALGRPC_PORT, Layout
-from argosy.deploy.spec.topology import Topology, first_hollow_ips
+from argosy.deploy.spec.topology import Topology, first_hollow_ips, list_api_nodes
 from argosy.host import Host
 from argosy.wire import pki
 
@@ -151,6 +151,7 @@ def api_server_sans(config: ClusterConfig, topology: Topology) -> list[str]:
         *("localhost", *service, f"kubernetes.default.svc.{config.cluster_domain}", *machine),
         *("127.0.0.1", service_ip, *(item.ip for item in topology.control_planes)),
         *(config.listen_address, *config.api_names),
+        *(name for node in list_api_nodes(config) for name in (node.name, topology.nodes[node.name].ip)),
         *((config.endpoint.host,) if config.endpoint is not None else ()),
     ]
     return list(dict.fromkeys(found))

@@ -1,0 +1,41 @@
+"""Serves the API at the address of a control-plane node, where kind has it.
+
+The API server runs in its own namespace on the LAN, so the node forwards the connections.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.base.ip_families import IPV6, ip_family
+from argosy.deploy.linux import netns
+from argosy.deploy.spec.layout import API_PORT, address_in_family
+
+_RULES: Final = """
+table {ip} argosy-api {{
+  chain from-others {{
+    type nat hook prerouting priority -100;
+    {ip} daddr {node} tcp dport {port} dnat to {server}
+  }}
+  chain from-node {{
+    type nat hook output priority -100;
+    {ip} daddr {node} tcp dport {port} dnat to {server}
+  }}
+  chain return-path {{
+    type nat hook postrouting priority 100;
+    ct original {ip} daddr {node} {ip} daddr {server} masquerade
+  }}
+}}
+"""
+"""Without masquerading, the API server would reply to a client on the LAN directly, from the wrong address."""
+
+
+def install_rules(namespace: str, node_ip: str, server_ip: str) -> None:
+    """Forward the API port of the node with this IPv4 address to the API server, in the latter's IP family.
+
+    `namespace` is the path of the node's network namespace. Raises CommandError.
+    """
+    family = ip_family(server_ip)
+    node = address_in_family(node_ip, family)
+    rules = _RULES.format(ip="ip6" if family == IPV6 else "ip", node=node, server=server_ip, port=API_PORT)
+    netns.run_command(["nsenter", f"--net={namespace}", "--", "nft", "-f", "-"], stdin=rules)
