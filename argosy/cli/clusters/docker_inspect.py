@@ -1,4 +1,4 @@
-"""Answers `docker inspect` for nodes and for the network `kind`, and runs `docker network connect kind`."""
+"""Answers `docker inspect` for nodes and for the network `kind`."""
 
 from __future__ import annotations
 
@@ -6,10 +6,9 @@ import json
 import subprocess
 import sys
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
-from argosy.cli.clusters import go_template
+from argosy.cli.clusters import docker_network, go_template
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, NETWORK_NAME
 from argosy.cli.clusters.flag_parser import FlagParser
 
@@ -21,7 +20,7 @@ class _Subnet(dict[str, str]):
         return f"{{{self['Subnet']}   map[]}}"
 
 
-def _describe_clusters(objects_program: Sequence[str]) -> dict[str, Any]:
+def describe_clusters(objects_program: Sequence[str]) -> dict[str, Any]:
     """Return the output of `docker_objects describe`. Raises CalledProcessError."""
     printed = subprocess.check_output([*objects_program, "describe"], stdin=subprocess.DEVNULL)
     return dict(json.loads(printed, object_hook=lambda obj: _Subnet(obj) if "Subnet" in obj else obj))
@@ -42,15 +41,17 @@ def inspect(arguments: Sequence[str], object_type: str, objects_program: Sequenc
         return None
     if not all(name == NETWORK_NAME or KIND_NODE_NAME.fullmatch(name) for name in given.names):
         return None
-    described = _describe_clusters(objects_program)
+    described = describe_clusters(objects_program)
     clusters = list(described["networks"])
     known = described["containers"] if given.type in ("", "container") else {}
     if clusters and given.type in ("", "network"):
         known[NETWORK_NAME] = described["networks"][clusters[-1]]
     if not known.keys() >= set(given.names):
         return None
-    if len(clusters) > 1 and NETWORK_NAME in given.names:
-        print(f"docker: each Argosy cluster has its own network; this is that of {clusters[-1]}", file=sys.stderr)
+    if NETWORK_NAME in given.names:
+        known[NETWORK_NAME]["Containers"] |= docker_network.list_endpoints(docker_network.find_docker())
+        if len(clusters) > 1:
+            print(f"docker: each Argosy cluster has its own network; this is that of {clusters[-1]}", file=sys.stderr)
     return _print_objects([known[name] for name in given.names], given.format)
 
 
@@ -63,32 +64,4 @@ def _print_objects(objects: Sequence[Any], template: str) -> int:
     except go_template.TemplateError as error:
         print(f"docker: Argosy cannot apply this --format to {objects[0]['Id']}: {error}", file=sys.stderr)
         return 1
-    return 0
-
-
-def connect(arguments: Sequence[str], docker: Path, objects_program: Sequence[str]) -> int | None:
-    """Run `docker network connect` and return its exit code, or return None unless the network is Argosy's.
-
-    Raises CalledProcessError.
-    """
-    parser = FlagParser()
-    parser.add_argument("--alias", action="append", default=[])
-    parser.add_argument("network")
-    parser.add_argument("container")
-    try:
-        given = parser.parse_args(arguments)
-    except ValueError:
-        return None
-    if given.network != NETWORK_NAME or not (clusters := _describe_clusters(objects_program)["networks"]):
-        return None
-    printed = subprocess.check_output([docker, "container", "inspect", given.container], stdin=subprocess.DEVNULL)
-    container = json.loads(printed)[0]
-    networks = container.get("NetworkSettings", {}).get("Networks") or {}
-    address = next(filter(None, (endpoint.get("IPAddress") for endpoint in networks.values())), "")
-    if not address:
-        print(f"docker: container {given.container} has no IPv4 address; is it running?", file=sys.stderr)
-        return 1
-    names = [container["Name"].removeprefix("/"), *(name for each in given.alias for name in each.split(","))]
-    for cluster in clusters:
-        subprocess.run([*objects_program, "connect", cluster, address, *names], stdin=subprocess.DEVNULL, check=True)
     return 0

@@ -6,6 +6,7 @@ The `docker` executable runs this module as a separate process, because only thi
 from __future__ import annotations
 
 import json
+import subprocess
 import sys
 from collections.abc import Sequence
 from typing import Any
@@ -82,14 +83,25 @@ def _describe_clusters() -> dict[str, Any]:
     return {"networks": networks, "containers": containers}
 
 
+def _connect(names_by_address: dict[str, list[str]], clusters: Sequence[str]) -> None:
+    """Add containers' names to the running clusters. Raises UserError, ApiError or CalledProcessError."""
+    if len(clusters) > 1:  # A process can enter only one rootless cluster.
+        for name in clusters:
+            subprocess.run([*kind_program.OBJECTS_PROGRAM, "connect", json.dumps(names_by_address), name], check=True)
+    elif clusters and launch.is_running(Layout(clusters[0])):
+        layout = enter_cluster(clusters[0])
+        for address, names in names_by_address.items():
+            container_names.add_container(layout, address, names)
+
+
 def main(arguments: Sequence[str]) -> int:
-    """Run `describe` or `connect CLUSTER ADDRESS NAME…`, and return the exit code."""
+    """Run `describe` or `connect NAMES_BY_ADDRESS_AS_JSON [CLUSTER]`, and return the exit code."""
     try:
         if arguments[0] == "describe":
             print(json.dumps(_describe_clusters()))
         else:
-            container_names.add_container(enter_cluster(arguments[1]), arguments[2], arguments[3:])
-    except (UserError, ApiError, ValueError, OSError) as error:
+            _connect(json.loads(arguments[1]), arguments[2:] or kind_program.list_own_clusters())
+    except (UserError, ApiError, ValueError, OSError, subprocess.CalledProcessError) as error:
         print(f"docker: {format_error(error)}", file=sys.stderr)
         return 1
     return 0

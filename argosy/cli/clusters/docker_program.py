@@ -2,12 +2,14 @@
 
 kind's nodes are containers, so scripts prepare them with `docker exec` and `docker cp`. This sends those two commands
 to Argosy if they name one of its nodes, adds nodes to `docker ps` (`docker_queries`), describes them and their
-network (`docker_inspect`), and leaves everything else to the real Docker.
+network (`docker_inspect`), tells them about containers on it (`docker_network`), and leaves everything else to the
+real Docker.
 """
 
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import re
 import signal
@@ -18,8 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, NoReturn
 
-from argosy.cli import shim_file
-from argosy.cli.clusters import docker_inspect
+from argosy.cli.clusters import docker_inspect, docker_network
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, select_nodes
 from argosy.cli.clusters.flag_parser import FlagParser
 
@@ -93,12 +94,6 @@ def _find_cluster(argosy: Sequence[str], node: str) -> str:
     return found["cluster"] if found and is_known else ""
 
 
-def _find_docker() -> Path | None:
-    programs = (Path(directory, "docker").absolute() for directory in os.get_exec_path())
-    runnable = (path for path in programs if path.is_file() and os.access(path, os.X_OK))
-    return next((path for path in runnable if not shim_file.is_shim(path)), None)
-
-
 def _replace_process(line: Sequence[str]) -> NoReturn:
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and the new program would inherit that.
     os.execvp(line[0], list(line))  # noqa: S606  # no shell is wanted
@@ -114,16 +109,34 @@ def _run_in_node(argosy: Sequence[str], cluster: str, command: NodeCommand) -> i
     _replace_process([*argosy, "node", command.subcommand, f"--name={cluster}", *command.arguments])
 
 
+def _join_network(arguments: Sequence[str], docker: Path, objects_program: Sequence[str]) -> int | None:
+    """Run a command that attaches a container to the network, and add its name to the clusters.
+
+    Return None if there is no cluster. Raises CalledProcessError.
+    """
+    if not docker_inspect.describe_clusters(objects_program)["networks"]:
+        return None
+    docker_network.ensure_network(docker)
+    if arguments[0] != "network":
+        print("docker: this container cannot connect to Argosy's nodes; --network host can", file=sys.stderr)
+        if not any(re.fullmatch(r"--detach(=true)?|-[it]*d[itp]*", each) for each in arguments):
+            return None
+    if code := subprocess.run([docker, *arguments], check=False).returncode:
+        return code
+    containers = json.dumps(docker_network.list_names_by_address(docker))
+    return subprocess.run([*objects_program, "connect", containers], stdin=subprocess.DEVNULL, check=False).returncode
+
+
 def _run_on_objects(arguments: Sequence[str], docker: Path | None, objects_program: Sequence[str]) -> int | None:
-    """Run an `inspect` or `connect` that is meant for Argosy and return its exit code, or else return None."""
+    """Run a command on the nodes' details or network and return its exit code, or else return None."""
     try:
         match arguments:
             case ["inspect", *rest]:
                 return docker_inspect.inspect(rest, "", objects_program)
             case ["container" | "network" as object_type, "inspect", *rest]:
                 return docker_inspect.inspect(rest, object_type, objects_program)
-            case ["network", "connect", *rest] if docker:
-                return docker_inspect.connect(rest, docker, objects_program)
+            case _ if docker and docker_network.joins_network(arguments):
+                return _join_network(arguments, docker, objects_program)
     except subprocess.CalledProcessError:  # The program has printed the reason.
         return 1
     return None
@@ -133,7 +146,7 @@ def main(arguments: Sequence[str], *, sudo: bool) -> int:
     """Run a Docker command line. Return its exit code, unless Argosy or Docker replaces this process."""
     python = [*(["sudo", "env", f"PATH={os.environ.get('PATH', os.defpath)}"] if sudo else [])]
     python += [sys.executable, "-P", "-m"]
-    argosy, docker = [*python, "argosy.cli"], _find_docker()
+    argosy, docker = [*python, "argosy.cli"], docker_network.find_docker()
     list_nodes = partial(_read_lines, [*python, "argosy.cli.clusters.kind_program", "get", "nodes", "--all-clusters"])
     words = list(arguments[1:] if arguments and arguments[0] == "container" else arguments)
     if (command := translate(words)) is not None and (cluster := _find_cluster(argosy, command.node)):

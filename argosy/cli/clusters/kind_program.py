@@ -7,6 +7,7 @@ output, everything else to standard error, and every failure exits with 1.
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import platform
 import re
@@ -22,7 +23,7 @@ from typing import Any, Final
 from argosy import versions, yaml_io
 from argosy.base import well_known
 from argosy.base.errors import UserError
-from argosy.cli.clusters import kind_commands
+from argosy.cli.clusters import docker_network, kind_commands
 from argosy.cli.options import format_error, use_kubeconfig
 from argosy.deploy.config import node_image
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
@@ -32,6 +33,7 @@ from argosy.deploy.spec.layout import Layout
 KIND_VERSION: Final = "0.33.0"
 """The version of kind whose command line this follows."""
 DEFAULT_NAME: Final = "kind"
+OBJECTS_PROGRAM: Final = (sys.executable, "-P", "-m", "argosy.cli.clusters.docker_objects")
 
 
 def _log(given: Namespace, message: str) -> None:
@@ -71,6 +73,15 @@ def _list_nodes(name: str) -> list[str]:
     return [node.name for node in config.nodes] if config else []
 
 
+def _connect_containers(name: str) -> None:
+    """Add the names of the containers that are on Docker's network `kind` already to a cluster.
+
+    They may be left over from other work, so a failure is only printed.
+    """
+    if containers := docker_network.list_names_by_address(docker_network.find_docker()):
+        subprocess.run([*OBJECTS_PROGRAM, "connect", json.dumps(containers), name], check=False)
+
+
 def _create_cluster(given: Namespace) -> None:
     from argosy.config_file.documents import STANDARD_INPUT, read_text
     from argosy.deploy.config import file
@@ -105,6 +116,7 @@ def _create_cluster(given: Namespace) -> None:
             with contextlib.suppress(FileNotFoundError):
                 marker.touch()
     _export_kubeconfig(given)
+    _connect_containers(name)
     flag = "".join(f" --kubeconfig {path}" for path in given.kubeconfig[-1:] if path)
     _log(given, f"You can now use your cluster with:\n\nkubectl cluster-info --context kind-{name}{flag}\n")
 
@@ -174,6 +186,7 @@ def _export_kubeconfig(given: Namespace) -> None:
     user_kubeconfigs.merge(os.environ, config)
     if getattr(given, "adopt", False):
         _marker(given.name).touch()
+        _connect_containers(given.name)
     _log(given, f'Set kubectl context to "{config["current-context"]}"')
 
 

@@ -18,6 +18,7 @@ import pytest
 import yaml
 
 from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.nodes.node import NODE_PKI_DIR
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import MAX_CLUSTER_NAME_LENGTH, Layout
 from tests.action_runner import Job
@@ -105,12 +106,13 @@ def test_docker_describes_the_network_and_connects_a_container(job: Job) -> None
     if not require_config(Layout(NAME)).uplink:
         pytest.skip("the cluster has no outbound access")
     script = f"""
-        mkdir -p engine && echo '#!/bin/sh\ncat container.json' >engine/docker && chmod +x engine/docker
+        mkdir -p engine && echo '#!/bin/sh\ncat $1.json' >engine/docker && chmod +x engine/docker
         PATH=$PWD/engine:$PATH && eval "$({sys.executable} -m argosy.cli kind-shim tools --docker)"
         docker network connect kind registry
     """
+    (job.workspace / "network.json").write_text(json.dumps([{"Containers": {"1": {"Name": "Registry.local"}}}]))
     for address in ("192.0.2.6", "192.0.2.7"):  # Only the name is looked up, so nothing needs to listen there.
-        container = {"Name": "/Registry.local", "NetworkSettings": {"Networks": {"bridge": {"IPAddress": address}}}}
+        container = {"Name": "/Registry.local", "NetworkSettings": {"Networks": {"kind": {"IPAddress": address}}}}
         (job.workspace / "container.json").write_text(json.dumps([container]))
         run_script(job, script)
     assert run_script(job, f"tools/docker exec {NODE} getent -s files hosts registry.local").split()[0] == address
@@ -121,6 +123,13 @@ def test_docker_describes_the_network_and_connects_a_container(job: Job) -> None
     node_ip = run_script(job, "kubectl get nodes -o jsonpath={.items[0].status.addresses[0].address}")
     assert (node["State"]["Running"], node["NetworkSettings"]["Networks"]["kind"]["IPAddress"]) == (True, node_ip)
     assert ipaddress.ip_address(node_ip) in ipaddress.ip_network(network["IPAM"]["Config"][0]["Subnet"])
+
+
+def test_the_api_is_served_at_the_control_plane_node(job: Job) -> None:
+    address = run_script(job, "kubectl get nodes -o jsonpath={.items[0].status.addresses[0].address}")
+    assert run_script(job, f"kubectl --server https://{address}:6443 get --raw /readyz") == "ok"
+    request = f"curl -fsS --cacert {NODE_PKI_DIR}/ca.crt https://{NODE}:6443/version"
+    assert json.loads(run_script(job, f"argosy node exec {NODE} -- {request}"))["minor"] == "34"
 
 
 def test_files_are_copied_in_and_out(job: Job) -> None:

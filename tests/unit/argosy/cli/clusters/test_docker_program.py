@@ -26,11 +26,17 @@ OBJECTS = {
     "networks": {"a.b": docker_objects.build_network(CONFIG)},
     "containers": {NODE.name: docker_objects.build_container(CONFIG, NODE, is_running=True)},
 }
-REGISTRY = {"Name": "/my-registry", "NetworkSettings": {"Networks": {"bridge": {"IPAddress": "172.17.0.2"}}}}
+NETWORK = {"Containers": {"1": {"Name": "registry"}, "2": {"Name": "kind-worker"}}}
+REGISTRY = {
+    "Name": "/registry",
+    "NetworkSettings": {"Networks": {"kind": {"IPAddress": "172.18.0.2", "Aliases": ["a"]}}},
+}
+CONNECTED = 'connect {"172.18.0.2": ["registry", "a"]}\n'
+WARNING = "docker: this container cannot connect to Argosy's nodes; --network host can\n"
 DOCKER = f"""case "$*" in
+    "network inspect kind") echo '{json.dumps([NETWORK])}' ;;
     "container inspect registry") echo '{json.dumps([REGISTRY])}' ;;
-    "container inspect stopped") echo '[{{}}]' ;;
-    "container inspect missing") echo no such container >&2; exit 1 ;;
+    *" registry") ;;
     *) echo real "$@"; exit 3 ;;
 esac"""
 SUDO = f"""shift 6; case $1,$2 in
@@ -87,10 +93,12 @@ def test_other_commands_are_not_translated(line: str) -> None:
         ("inspect a.b-worker2 -f={{.NetworkSettings.Networks.kind.IPAddress}}", 0, "10.78.3.2\n"),
         ("network inspect -f {{.IPAM.Config}} kind", 0, "[{10.78.0.0/16   map[]} {fd00:10:78:0::/64   map[]}]\n"),
         ("network inspect kind -f '{{(index .IPAM.Config 0).Gateway}}'", 1, "there is no field Gateway\n"),
-        ("network connect kind registry --alias a,b", 0, "connect a.b 172.17.0.2 my-registry a b\n"),
-        ("network connect kind stopped", 1, "has no IPv4 address; is it running?\n"),
-        ("network connect kind missing", 1, "no such container\n"),
-        ("network connect other registry", 3, "real network connect other registry\n"),
+        ("network inspect kind -f '{{range .Containers}}{{.Name}},{{end}}'", 0, "registry,a.b-worker2,\n"),
+        ("network connect --alias a kind registry", 0, CONNECTED),
+        ("run -d --network kind registry", 0, CONNECTED + WARNING),
+        ("container run --net=kind job", 3, "real container run --net=kind job\n" + WARNING),
+        ("network connect kind missing", 3, "real network connect kind missing\n"),
+        ("run -d --network other kind", 3, "real run -d --network other kind\n"),
         ("build 'a b'", 3, "real build a b\n"),
     ],
 )

@@ -1,0 +1,75 @@
+"""Makes the containers on Docker's own network `kind` reachable by name from Argosy's clusters.
+
+Argosy's nodes are not on that network, but reach its addresses through their uplink. The network still exists, so
+that containers on it reach each other and `docker inspect` shows their addresses.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import pairwise
+from pathlib import Path
+from typing import Any, Final
+
+from argosy.cli import shim_file
+from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, NETWORK_NAME
+
+QUERY_TIMEOUT_S: Final = 30
+
+
+def find_docker() -> Path | None:
+    """Return the first `docker` on PATH that is not Argosy's."""
+    programs = (Path(directory, "docker").absolute() for directory in os.get_exec_path())
+    runnable = (path for path in programs if path.is_file() and os.access(path, os.X_OK))
+    return next((path for path in runnable if not shim_file.is_shim(path)), None)
+
+
+def _query(docker: Path | None, *arguments: str) -> list[dict[str, Any]]:
+    """Return the objects that an `inspect` command prints, or none if Docker is unavailable or lacks them."""
+    with suppress(ValueError, subprocess.TimeoutExpired):
+        if docker is not None:
+            line = [str(docker), *arguments]
+            done = subprocess.run(
+                line, stdin=subprocess.DEVNULL, capture_output=True, timeout=QUERY_TIMEOUT_S, check=False
+            )
+            return list(json.loads(done.stdout))
+    return []
+
+
+def list_endpoints(docker: Path | None) -> dict[str, Any]:
+    """Return the `Containers` of Docker's network, without the nodes of real kind clusters."""
+    networks = _query(docker, "network", "inspect", NETWORK_NAME)
+    endpoints = (networks[0].get("Containers") if networks else None) or {}
+    return {key: each for key, each in endpoints.items() if not KIND_NODE_NAME.fullmatch(each["Name"])}
+
+
+def list_names_by_address(docker: Path | None) -> dict[str, list[str]]:
+    """Return the name and aliases of each running container on Docker's network, by its IPv4 address."""
+    names = [endpoint["Name"] for endpoint in list_endpoints(docker).values()]
+    found = {}
+    for container in _query(docker, "container", "inspect", *names) if names else ():
+        endpoint = container["NetworkSettings"]["Networks"].get(NETWORK_NAME) or {}
+        if address := endpoint.get("IPAddress"):
+            found[address] = [container["Name"].removeprefix("/"), *(endpoint.get("Aliases") or ())]
+    return found
+
+
+def ensure_network(docker: Path) -> None:
+    """Create Docker's network if it is missing, as kind does. Raises CalledProcessError."""
+    if not _query(docker, "network", "inspect", NETWORK_NAME):
+        subprocess.run([docker, "network", "create", NETWORK_NAME], stdout=subprocess.DEVNULL, check=True)
+
+
+def joins_network(arguments: Sequence[str]) -> bool:
+    """Return whether a Docker command line attaches a container to the network `kind`."""
+    match arguments:
+        case ["network", "connect", *rest]:
+            return NETWORK_NAME in rest
+        case ["container", "run" | "create", *rest] | ["run" | "create", *rest]:
+            settings = {*rest, *map("=".join, pairwise(rest))}
+            return any(f"{flag}={NETWORK_NAME}" in settings for flag in ("--network", "--net"))
+    return False
