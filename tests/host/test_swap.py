@@ -34,7 +34,8 @@ def test_only_a_burstable_container_swaps(vm: Vm, swapping: Cluster) -> None:
     limit_bytes = int(vm.run("kubectl exec burstable -- cat /sys/fs/cgroup/memory.swap.max"))
     assert limit_bytes == share_bytes // 4096 * 4096
     assert vm.run("kubectl exec other -- cat /sys/fs/cgroup/memory.swap.max") == "0"
-    vm.run("kubectl exec burstable -- dd if=/dev/zero of=/dev/null bs=90M count=1")
+    # The kernel can drop pages of zeros instead of swapping them.
+    vm.run("kubectl exec burstable -- dd if=/dev/urandom of=/dev/null bs=100M count=1 iflag=fullblock")
     assert int(vm.run("kubectl exec burstable -- cat /sys/fs/cgroup/memory.swap.peak")) > 16 * MIB
     assert "noswap" in vm.run("kubectl exec burstable -- grep serviceaccount /proc/mounts")
     metrics = "kubectl get --raw /api/v1/nodes/node-1/proxy/metrics/resource"
