@@ -33,6 +33,7 @@ MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32,
 MS_REC, MS_PRIVATE, MS_SLAVE, MS_SHARED = 16384, 1 << 18, 1 << 19, 1 << 20
 PR_SET_CHILD_SUBREAPER = 36
 MNT_DETACH = 2
+MAX_SYMLINKS = 40
 SYS_OPEN_TREE, SYS_MOVE_MOUNT = 428, 429
 AT_FDCWD, AT_RECURSIVE, OPEN_TREE_CLONE, MOVE_MOUNT_F_EMPTY_PATH = -100, 0x8000, 1, 4
 CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
@@ -260,10 +261,11 @@ def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
     for path, first in spec.get("covers", ()):
         private_dir = f"{writes_dir}/covers/{path.strip('/').replace('/', '-')}"
         os.makedirs(private_dir, exist_ok=True)
+        target = root + resolve_in_root(root, path)
         if first:
-            mount_overlay(first, private_dir, root + path, rootless=spec.get("is_rootless", False))
+            mount_overlay(first, private_dir, target, rootless=spec.get("is_rootless", False))
         else:
-            bind_mount(private_dir, root + path)
+            bind_mount(private_dir, target)
 
 
 def write_in_place(path: str, text: str, mode: int) -> None:
@@ -317,18 +319,36 @@ def build_root(spec: BootSpec) -> str:
         if not os.path.lexists(root + link):
             os.symlink(target, root + link)
     for path, _ in spec.get("covers", ()):
-        os.makedirs(root + path, exist_ok=True)
+        os.makedirs(root + resolve_in_root(root, path), exist_ok=True)
     mount_private_dirs(spec, writes_dir, root)
     mount_kernel_filesystems(root, spec)
-    for source, target, writable in spec["binds"]:
-        tree = trees.pop((source, target), None)
+    for source, given, writable in spec["binds"]:
+        tree, target = trees.pop((source, given), None), resolve_in_root(root, given)
         if _needs_bind_mount(source, target, root):
             bind_mount(source, root + target, read_only=not writable, tree=tree)
-            if propagation.get(target) == "HostToContainer":
+            if propagation.get(given) == "HostToContainer":
                 mount("none", root + target, flags=MS_REC | MS_SLAVE)
         elif tree is not None:
             os.close(tree)
     return root
+
+
+def resolve_in_root(root: str, path: str) -> str:
+    """Return `path` with its symlinks followed as if `root` were the root directory. Raises OSError for a loop.
+
+    Until the node has switched to its root, the kernel would follow a link such as /var/run to the host's files.
+    """
+    resolved, pending, links = "/", path.split("/"), 0
+    while pending:
+        step = os.path.normpath(os.path.join(resolved, pending.pop(0)))
+        if not os.path.islink(root + step):
+            resolved = step
+        elif (links := links + 1) > MAX_SYMLINKS:
+            raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), path)
+        else:
+            link = os.readlink(root + step)
+            resolved, pending = "/" if link.startswith("/") else resolved, [*link.split("/"), *pending]
+    return resolved
 
 
 def find_mount_problem(source: str, target: str, root: str = "") -> str:
@@ -497,7 +517,7 @@ def become_init(spec: BootSpec) -> None:
     else:
         root = build_root(spec)
     for path, text in spec["files"].items():
-        target = root + path
+        target = os.path.join(root + resolve_in_root(root, os.path.dirname(path)), os.path.basename(path))
         os.makedirs(os.path.dirname(target), exist_ok=True)
         if os.path.islink(target):
             os.unlink(target)

@@ -284,7 +284,8 @@ def build_boot_spec(
     binds.append((f"{folder}/manifests", STATIC_POD_DIR, True))
     binds.append((f"{layout.log_dir}/{node.name}", NODE_LOG_DIR, True))
     binds.append((layout.fault_controls_path(node.name), NODE_FAULT_CONTROLS_DIR, False))
-    binds += [(mount.source, mount.target, not mount.read_only) for mount in node.mounts]
+    parents_first = sorted(node.mounts, key=lambda mount: os.path.normpath(mount.target).count("/"))
+    binds += [(mount.source, mount.target, not mount.read_only) for mount in parents_first]
     private = containerd.build_config_files(layout, config, node.mounts)
     return {
         "netns": topology.nodes[node.name].namespace,

@@ -30,6 +30,8 @@ nodes:
 - role: control-plane
   extraMounts:
   - {{hostPath: "{hosts}", containerPath: "/etc/containerd/certs.d/localhost:{ports.mounted}"}}
+  - {{hostPath: "{hosts}", containerPath: /var/run/outer/inner}}
+  - {{hostPath: "{hosts.parent}/outer", containerPath: /var/run/outer}}
 """
 USER_HOSTING_PATCH = '{"data": {"localRegistryHosting.v1": "host: mine"}}'
 _numbers = itertools.count()
@@ -113,10 +115,14 @@ def test_crictl_pulls_lists_and_removes_an_image(small: Cluster, ports: Ports) -
     script = (
         f"{crictl} pull {name}:2; {crictl} images; {crictl} rmi {name}:2; {crictl} rmi {name}:2 2>&1 || echo failed"
     )
-    node = small.get("nodes")["items"][0]["metadata"]["name"]
+    node = f"{small.name}-control-plane"
     pulled, *rows, deleted, error, failed = small.argosy("node exec", node, "--", "sh", "-ec", script).splitlines()
     assert [name, "2", pulled.partition("sha256:")[2][:13]] in [row.split()[:3] for row in rows]
     assert (deleted, error, failed) == (f"Deleted: {name}:2", f"crictl: no such image {name}:2", "failed")
+
+
+def test_a_mount_that_is_listed_before_its_parent_is_visible(small: Cluster) -> None:
+    assert small.argosy("node exec", f"{small.name}-control-plane", "--", "ls", "/run/outer/inner") == "hosts.toml\n"
 
 
 def test_both_registry_setups_from_kinds_guide_work(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:

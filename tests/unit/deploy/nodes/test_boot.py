@@ -14,7 +14,7 @@ import pytest
 from argosy.deploy.machine import preflight
 from argosy.deploy.machine.preflight import file_system_type
 from argosy.deploy.nodes import mount_leftovers, node
-from argosy.deploy.nodes.boot import MountPointRecorder, list_private_var_dirs, remove_stale_files
+from argosy.deploy.nodes.boot import MountPointRecorder, list_private_var_dirs, remove_stale_files, resolve_in_root
 from argosy.deploy.spec.cluster import ClusterConfig, Mount, NodeConfig
 from argosy.deploy.spec.layout import Layout
 
@@ -85,18 +85,26 @@ def test_files_that_the_last_boot_wrote_do_not_stay(folder: Path) -> None:
 
 
 @pytest.mark.root
-def test_mounts_inside_kernel_file_systems_are_visible(folder: Path) -> None:
+def test_mounts_inside_kernel_file_systems_and_behind_links_are_visible(folder: Path) -> None:
     (folder / "source").mkdir()
     (folder / "source/file").touch()
-    targets = ["/sys/kernel", "/dev/shm", "/dev/shm/new"]
-    binds = [
-        ("/sys", "/sys/", True),
-        ("/srv", "/proc", True),
-        *((f"{folder}/source", target, True) for target in targets),
-    ]
-    assert boot(folder, f"print([t for t in {targets} if 'file' not in os.listdir(root + t)])", binds).endswith(
-        "file systems\n[]\n"
-    )
+    targets = ["/sys/kernel", "/dev/shm", "/dev/shm/new", f"/run/{folder.name}"]
+    binds = [(f"{folder}/source", target.replace("/run/", "/var/run/"), True) for target in targets]
+    binds += [("/sys", "/sys/", True), ("/srv", "/proc", True)]
+    skipped, missing = boot(
+        folder, f"print([t for t in {targets} if 'file' not in os.listdir(root + t)])", binds
+    ).splitlines()
+    assert (missing, os.path.exists(targets[-1])) == ("[]", False)
+    assert skipped.startswith("cannot mount /srv at /proc")
+
+
+def test_links_are_resolved_inside_the_root(tmp_path: Path) -> None:
+    (tmp_path / "a").mkdir()
+    for name, target in (("a/absolute", "/b"), ("b", "../../a/c"), ("loop", "/loop")):
+        (tmp_path / name).symlink_to(target)
+    assert resolve_in_root(str(tmp_path), "/a//absolute/../new/") == "/a/new"
+    with pytest.raises(OSError, match="Too many levels"):
+        resolve_in_root(str(tmp_path), "/loop")
 
 
 @pytest.mark.parametrize(
