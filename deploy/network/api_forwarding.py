@@ -9,6 +9,7 @@ from typing import Final
 
 from argosy.base.ip_families import IPV6, ip_family
 from argosy.deploy.linux import netns
+from argosy.deploy.spec.cluster import LOOPBACK
 from argosy.deploy.spec.layout import API_PORT, address_in_family
 
 _RULES: Final = """
@@ -19,11 +20,11 @@ table {ip} argosy-api {{
   }}
   chain from-node {{
     type nat hook output priority -100;
-    {ip} daddr {node} tcp dport {port} dnat to {server}
+    {ip} daddr {{ {local} }} tcp dport {port} dnat to {server}
   }}
   chain return-path {{
     type nat hook postrouting priority 100;
-    ct original {ip} daddr {node} {ip} daddr {server} masquerade
+    ct original {ip} daddr {{ {local} }} {ip} daddr {server} masquerade
   }}
 }}
 """
@@ -37,5 +38,7 @@ def install_rules(namespace: str, node_ip: str, server_ip: str) -> None:
     """
     family = ip_family(server_ip)
     node = address_in_family(node_ip, family)
-    rules = _RULES.format(ip="ip6" if family == IPV6 else "ip", node=node, server=server_ip, port=API_PORT)
+    # The kernel can route IPv4's loopback address to another host, but not IPv6's.
+    ip, local = ("ip6", node) if family == IPV6 else ("ip", f"{node}, {LOOPBACK}")
+    rules = _RULES.format(ip=ip, node=node, local=local, server=server_ip, port=API_PORT)
     netns.run_command(["nsenter", f"--net={namespace}", "--", "nft", "-f", "-"], stdin=rules)

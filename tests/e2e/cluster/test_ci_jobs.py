@@ -128,8 +128,9 @@ def test_docker_describes_the_network_and_connects_a_container(job: Job) -> None
 def test_the_api_is_served_at_the_control_plane_node(job: Job) -> None:
     address = run_script(job, "kubectl get nodes -o jsonpath={.items[0].status.addresses[0].address}")
     assert run_script(job, f"kubectl --server https://{address}:6443 get --raw /readyz") == "ok"
-    request = f"curl -fsS --cacert {NODE_PKI_DIR}/ca.crt https://{NODE}:6443/version"
-    assert json.loads(run_script(job, f"argosy node exec {NODE} -- {request}"))["minor"] == "34"
+    for host in (NODE, "127.0.0.1"):
+        request = f"curl -fsS --cacert {NODE_PKI_DIR}/ca.crt https://{host}:6443/version"
+        assert json.loads(run_script(job, f"argosy node exec {NODE} -- {request}"))["minor"] == "34"
 
 
 def test_files_are_copied_in_and_out(job: Job) -> None:
