@@ -32,6 +32,7 @@ KIND_RELEASE = re.compile(r"v?0\.[1-9]\d\.\d+", re.ASCII)
 """Matches the values of `version` that name kind. Any other is an alias of `argosy_version`."""
 NOT_OBEYED = re.compile(r"Note: (.*(?:whatever image|ignored).*)")
 """Matches the notes of `argosy up` which mean that the job may not test what its workflow says."""
+NETWORK_VARIABLE = "KIND_EXPERIMENTAL_DOCKER_NETWORK"
 DEFAULT_CLUSTER_NAME = "chart-testing"
 DEFAULT_REGISTRY_NAME = "kind-registry"
 HOSTS_FILE = Path(os.environ.get("ARGOSY_HOSTS_FILE", "/etc/hosts"))
@@ -306,6 +307,8 @@ def main() -> None:
     if name in there.stdout.splitlines():
         raise StepError(f"cluster {name!r} already exists, and this job would remove it: choose another cluster_name")
     append_to_runner_file("GITHUB_STATE", "started=true")
+    if os.environ.get(NETWORK_VARIABLE, "") not in ("", "kind"):
+        print(f"::warning::{NETWORK_VARIABLE} is ignored, because each cluster has its own network")
     start_cluster(argosy, "up", *cluster_flags(), *flags)
     context = name if name == "argosy" else f"argosy-{name}"
     export = (argosy.with_name("kind"), "export", "kubeconfig", "--adopt")

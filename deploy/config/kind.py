@@ -34,6 +34,7 @@ from argosy.deploy.spec.layout import DEFAULT_CLUSTER_NAME, check_cluster_name
 API_VERSION: Final = "kind.x-k8s.io/v1alpha4"
 CONTROL_PLANE_ROLE: Final = "control-plane"
 EXCLUDE_FROM_LB_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
+KIND_ETCD_DIR: Final = "/var/lib/etcd"
 KIND_VOLUME_DIR: Final = "/var/local-path-provisioner"
 """Where kind keeps the data of PVCs. Projects mount a host directory there to keep it or to choose its disk."""
 MAX_API_SERVERS: Final = 5
@@ -267,7 +268,11 @@ class _Reader:
         except ValueError as error:
             self._found.add_error(("name",), str(error))
         mounts, flags = self._mounts(node), list(patch.flags)
-        if any(posixpath.normpath(mount.target) == KIND_VOLUME_DIR for mount in mounts):
+        targets = [posixpath.normpath(mount.target) for mount in mounts]
+        if KIND_ETCD_DIR in targets:
+            path = ("nodes", number, "extraMounts", targets.index(KIND_ETCD_DIR))
+            self._found.add_note(path, "etcd's data directory is not in a node, so this mount is ignored by etcd")
+        if KIND_VOLUME_DIR in targets:
             # Nodes often share the host directory, and a kubelet would remove another's unfinished volumes.
             flags.append(f"--local-path-dir={KIND_VOLUME_DIR}/{name}")
         return NodeSettings(

@@ -24,7 +24,7 @@ PUBLISHED_DIGESTS: Final = {
 
 def image_version(image: str) -> str:
     """Return the version that an image was built from or that it names, or "" unless Argosy emulates it."""
-    found = re.search(r"kindest/node:v?(\d+\.\d+)", image)
+    found = re.search(r"kindest[/-]node:v?(\d+\.\d+)", image)
     version = found[1] if found else ""
     if digest := re.search(r"kindest/node@sha256:([0-9a-f]{12})", image):
         version = next((each for each, known in PUBLISHED_DIGESTS.items() if digest[1] in known.split()), "")

@@ -24,6 +24,7 @@ from argosy import versions, yaml_io
 from argosy.base import well_known
 from argosy.base.errors import UserError
 from argosy.cli.clusters import docker_network, kind_commands
+from argosy.cli.clusters.docker_queries import NETWORK_NAME
 from argosy.cli.options import format_error, use_kubeconfig
 from argosy.deploy.config import node_image
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
@@ -33,6 +34,7 @@ from argosy.deploy.spec.layout import Layout
 KIND_VERSION: Final = "0.33.0"
 """The version of kind whose command line this follows."""
 DEFAULT_NAME: Final = "kind"
+NETWORK_VARIABLE: Final = "KIND_EXPERIMENTAL_DOCKER_NETWORK"
 OBJECTS_PROGRAM: Final = (sys.executable, "-P", "-m", "argosy.cli.clusters.docker_objects")
 
 
@@ -101,6 +103,8 @@ def _create_cluster(given: Namespace) -> None:
             raise UserError(f'failed to create cluster: node(s) already exist for a cluster with the name "{name}"')
         flags += [f"--image={image}" for image in given.image[-1:] if image]
         flags += [f"--wait={wait}" for wait in given.wait[-1:] if not re.fullmatch(r"0[smh]?", wait)]
+        if os.environ.get(NETWORK_VARIABLE, "") not in ("", NETWORK_NAME):
+            print(f"Note: {NETWORK_VARIABLE} is ignored, because each cluster has its own network.", file=sys.stderr)
         marker = _marker(name)
         _log(given, f'Creating cluster "{name}" ...')
         try:

@@ -121,6 +121,12 @@ def test_a_workflow_for_setup_kind_gets_its_default_name(tmp_path: Path) -> None
     assert recorded_calls(tmp_path)[0][:2] == ["up", "--name=kind"]
 
 
+def test_another_docker_network_gets_a_warning(tmp_path: Path) -> None:
+    job = build_job(tmp_path)
+    job.variables[steps.NETWORK_VARIABLE] = "mine"
+    assert f"::warning::{steps.NETWORK_VARIABLE} is ignored" in job.action("main").stdout
+
+
 def test_docker_is_wrapped_where_it_is_installed(tmp_path: Path) -> None:
     job = build_job(tmp_path, install_only="true")
     (tmp_path / "installed/bin/docker").symlink_to("/bin/true")

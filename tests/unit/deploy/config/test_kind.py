@@ -463,6 +463,15 @@ def test_a_mount_at_kinds_directory_for_volumes_gets_their_data() -> None:
     assert [node.kubelet_flags for node in wanted.nodes] == [(), (flag,)]
 
 
+def test_a_mount_for_etcd_is_reported() -> None:
+    (note,) = read("nodes: [{extraMounts: [{hostPath: /tmp/etcd, containerPath: /var/lib/etcd}]}]").notes
+    assert "ignored by etcd" in note
+
+
+def test_a_mirror_of_the_node_image_selects_the_version() -> None:
+    assert node_image.image_version("quay.io/cilium/kindest-node:v1.33.4@sha256:0123456789abcdef") == "1.33"
+
+
 @pytest.mark.parametrize(("digest", "version"), [("02722c2dedddcfc0", "1.34"), ("0123456789abcdef", "")])
 def test_a_published_digest_selects_the_version(digest: str, version: str) -> None:
     assert node_image.image_version(f"docker.io/kindest/node@sha256:{digest}") == version

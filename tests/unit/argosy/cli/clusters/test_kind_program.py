@@ -91,8 +91,12 @@ def test_a_kind_context_is_removed_only_with_its_own_cluster(tmp_path: Path, aut
     assert [item["name"] for item in yaml_io.load_kubeconfig(file.read_bytes())["clusters"]] == left
 
 
-def test_quiet_hides_progress_but_not_notes(capsys: pytest.CaptureFixture[str]) -> None:
+def test_quiet_hides_progress_but_not_notes(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(kind_program.NETWORK_VARIABLE, "mine")
     done = subprocess.CompletedProcess([], 0, b"3 nodes are Ready\nNote: this is Kubernetes 1.36.\n")
     with mock.patch("subprocess.run", return_value=done), mock.patch.object(kind_program, "_export_kubeconfig"):
         assert kind_program.main(["create", "cluster", "-q", "--name=absent"]) == 0
-    assert tuple(capsys.readouterr()) == ("", "Note: this is Kubernetes 1.36.\n")
+    ignored = f"Note: {kind_program.NETWORK_VARIABLE} is ignored, because each cluster has its own network.\n"
+    assert tuple(capsys.readouterr()) == ("", ignored + "Note: this is Kubernetes 1.36.\n")
