@@ -13,10 +13,10 @@ from typing import Any
 
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IPV6
-from argosy.cli.clusters import kind_program
+from argosy.cli.clusters import container_names, kind_program
 from argosy.cli.clusters.docker_queries import NETWORK_NAME, node_labels
 from argosy.cli.options import enter_cluster, format_error
-from argosy.deploy.lifecycle import cluster_nodes, container_names, launch
+from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.network.lan import IPV6_LINK_PREFIX_BITS
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import LAN_PREFIX_BITS, Layout, address_in_family, lan_ipv6_cidr, node_ip
