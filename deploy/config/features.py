@@ -84,9 +84,17 @@ def check_kubelet_gates(report: ValidationReport, lists: Iterable[SettingList]) 
 def check_runtime_config(report: ValidationReport, lists: Iterable[SettingList], version: str) -> None:
     """Report the entries that would change which APIs a Kubernetes version serves."""
     for path, value in lists:
-        entries = (item.strip().partition("=") for item in value.split(",") if item.strip())
+        entries = [item.strip().partition("=") for item in value.split(",") if item.strip()]
         if reasons := [why for name, _, wanted in entries if (why := runtime_config_problem(name, wanted, version))]:
             report.add_unsupported(path, "; ".join(reasons))
+        for name, _, wanted in entries:
+            # Earlier releases accepted these, so they are not rejected.
+            if name in (("api/all", "api/beta", "api/alpha") if _enables_api(wanted) else ("api/all", "api/ga")):
+                report.add_note(path, f"{name} is ignored: Argosy serves its stable APIs, and no alpha or beta ones")
+
+
+def _enables_api(value: str) -> bool:
+    return value.strip().lower() not in ("false", "0")
 
 
 def admission_plugin_problem(name: str) -> str:
@@ -103,7 +111,7 @@ def runtime_config_problem(name: str, value: str, kubernetes_version: str) -> st
 
     An entry is unsupported if it enables an API that Argosy does not serve, or disables one that Argosy serves.
     """
-    is_on = value.strip().lower() not in ("false", "0")
+    is_on = _enables_api(value)
     if name.startswith("api/"):
         return ""
     group, _, version = name.partition("/")

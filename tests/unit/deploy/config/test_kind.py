@@ -215,6 +215,14 @@ def test_supported_feature_gates_are_accepted() -> None:
     assert wanted.notes == ()
 
 
+@pytest.mark.parametrize(
+    "entry", ["api/beta: true", "api/alpha: true", "api/all: true", "api/all: false", "api/ga: false"]
+)
+def test_switching_a_whole_level_of_apis_is_reported(entry: str) -> None:
+    (note,) = read(f"runtimeConfig: {{{entry}}}").notes
+    assert f"{entry.partition(':')[0]} is ignored" in note
+
+
 def test_other_kubernetes_version_warns_once() -> None:
     wanted = read("nodes: [{image: 'kindest/node:v1.27.3'}, {role: worker, image: 'kindest/node:v1.27.3'}]")
     (note,) = wanted.notes
