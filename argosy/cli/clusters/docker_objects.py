@@ -29,14 +29,14 @@ def _addresses(config: cluster.ClusterConfig, node: cluster.NodeConfig) -> tuple
     return address, address_in_family(address, IPV6) if IPV6 in config.ip_families else ""
 
 
-def build_container(config: cluster.ClusterConfig, node: cluster.NodeConfig, *, is_running: bool) -> dict[str, Any]:
-    """Return what `docker inspect` prints for a node."""
+def build_container(config: cluster.ClusterConfig, node: cluster.NodeConfig, *, pid: int) -> dict[str, Any]:
+    """Return what `docker inspect` prints for a node. `pid` is its init process on the host, or 0 if it is down."""
     four, six = _addresses(config, node)
     endpoint = {"IPAddress": four, "IPPrefixLen": LAN_PREFIX_BITS, "GlobalIPv6Address": six}
     return {
         "Id": node.name,
         "Name": f"/{node.name}",
-        "State": {"Status": "running" if is_running else "exited", "Running": is_running},
+        "State": {"Status": "running" if pid else "exited", "Running": bool(pid), "Pid": pid},
         "Config": {"Hostname": node.name, "Labels": node_labels(node.name)},
         "NetworkSettings": {"Networks": {NETWORK_NAME: endpoint}},
     }
@@ -79,7 +79,7 @@ def _describe_clusters() -> dict[str, Any]:
         running = cluster_nodes.node_pids(layout) if launch.is_running(layout) else {}
         networks[name] = build_network(config)
         for node in config.nodes:
-            containers[node.name] = build_container(config, node, is_running=node.name in running)
+            containers[node.name] = build_container(config, node, pid=running.get(node.name, 0))
     return {"networks": networks, "containers": containers}
 
 

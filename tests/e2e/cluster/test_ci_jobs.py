@@ -122,6 +122,7 @@ def test_docker_describes_the_network_and_connects_a_container(job: Job) -> None
     node, network = json.loads(run_script(job, f"tools/docker inspect {NODE} kind 2>/dev/null"))
     node_ip = run_script(job, "kubectl get nodes -o jsonpath={.items[0].status.addresses[0].address}")
     assert (node["State"]["Running"], node["NetworkSettings"]["Networks"]["kind"]["IPAddress"]) == (True, node_ip)
+    assert run_script(job, f"nsenter --target {node['State']['Pid']} --uts hostname") == f"{NODE}\n"
     assert ipaddress.ip_address(node_ip) in ipaddress.ip_network(network["IPAM"]["Config"][0]["Subnet"])
 
 

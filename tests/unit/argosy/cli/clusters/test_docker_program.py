@@ -24,7 +24,7 @@ CONFIG = ClusterConfig(
 )
 OBJECTS = {
     "networks": {"a.b": docker_objects.build_network(CONFIG)},
-    "containers": {NODE.name: docker_objects.build_container(CONFIG, NODE, is_running=True)},
+    "containers": {NODE.name: docker_objects.build_container(CONFIG, NODE, pid=7)},
 }
 NETWORK = {"Containers": {"1": {"Name": "registry"}, "2": {"Name": "kind-worker"}}}
 REGISTRY = {
