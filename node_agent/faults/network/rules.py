@@ -7,7 +7,8 @@ therefore real addresses, also between pods of one node. A selected packet goes 
 - If exactly one fault shapes it and netem can, its priority names an ifb device, through which it then leaves.
 - Otherwise its mark sends it to the relay (`queue_rules.py`), which applies all the faults that select it.
 
-Tables are flushed instead of recreated, because removing a hook drops the packets that the relay is holding.
+Tables are flushed instead of recreated, because removing a hook drops the packets that the relay is holding. Sets
+that select packets are replaced instead of changed, because a packet in the old rules would see the new elements.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ class NetemLinks:
 def build_script(
     injections: Sequence[Injection], links: NetemLinks, old_sets: Collection[str], now_s: float
 ) -> list[str]:
-    """Return one transaction that replaces all rules. `old_sets` names the sets of peers that the kernel has."""
+    """Return one transaction that replaces all rules. `old_sets` names the kernel's sets of peers and faults."""
     table = f"inet {TABLE}"
     peer_lists = {each.peers for each in injections if each.peers is not None}
     sets = {_set_name(peers, version): (peers, version) for peers in peer_lists for version in _PROTOCOLS}
@@ -68,9 +69,10 @@ def build_script(
         if name not in old_sets:
             lines += _add_set(name, f"type ipv{version}_addr; flags interval", _merge(peers, version))
     live = [f"{number}{_timeout(each, now_s)}" for number, each in enumerate(injections, 1)]
-    lines += _add_set("live", "type mark; flags timeout", live)
+    live_set = next(name for number in itertools.count() if (name := f"live-{number}") not in old_sets)
+    lines += _add_set(live_set, "type mark; flags timeout", live)
     lines += _add_set("exits", "type iface_index", list(map(str, links.exits)))
-    lines += _add_chain(table, "select", "", list(_select(injections, links)))
+    lines += _add_chain(table, "select", "", list(_select(injections, links, live_set)))
     for hook, cannot_divert in (("input", ""), ("postrouting", "oif != @exits")):
         before = [
             "jump select",
@@ -102,14 +104,14 @@ def divert_to_netem(links: NetemLinks) -> list[str]:
     )
 
 
-def _select(injections: Sequence[Injection], links: NetemLinks) -> Iterator[str]:
+def _select(injections: Sequence[Injection], links: NetemLinks, live_set: str) -> Iterator[str]:
     yield f"meta mark {DUPLICATE_MARK:#x} return"
     # Losing neighbor discovery would also cut off traffic that the fault does not select.
     yield "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } return"
     priorities = _priorities(links)
     for number, each in enumerate(injections, 1):
         # nft cannot look up a constant, so this expression computes one.
-        is_live = f"meta mark & 0 | {number} @live"
+        is_live = f"meta mark & 0 | {number} @{live_set}"
         for direction in shapes.directions(each):
             priority = priorities.get((each.id, direction), "")
             for match, (ports, bit) in itertools.product(_matches(each, direction), _port_matches(each)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import socket
 import struct
@@ -99,6 +100,16 @@ def test_nothing_crosses_a_partition_while_its_peers_and_injector_change(lab: La
     finally:
         sender.stop("flood")
     assert not arrives(client, server)
+
+
+def test_the_set_of_live_faults_is_replaced_instead_of_changed(lab: Lab) -> None:
+    """Faults are renumbered, so a packet that is still in the old rules would miss its fault in a changed set."""
+    seen = []
+    for names in (["b"], ["a", "b"], ["b"]):
+        assert lab.apply(*(on_pod(name, PARTITION) for name in names)) == {}
+        (live_set,) = re.findall(r"set (live\S*) ", lab.on_node("nft list ruleset"))
+        seen.append(live_set)
+    assert seen[0] != seen[1] != seen[2]
 
 
 @pytest.mark.parametrize("direction", ["Egress", "Ingress"])
