@@ -12,7 +12,8 @@ from tests.host.vm import Vm
     "path", ["tests/unit/node_agent/faults/network/test_effect.py", "tests/unit/deploy/chaos/test_links.py"]
 )
 def test_faults_mean_the_same_with_netem(guest: Vm, path: str) -> None:
-    assert "skipped" not in run_tests(guest, path)
+    # With netem, node faults have no relay.
+    assert "skipped" not in run_tests(guest, path, "-k 'not test_a_hung_relay_is_replaced_and_reported'")
 
 
 def test_the_benchmark_of_a_delay_uses_netem(guest: Vm) -> None:
