@@ -105,6 +105,11 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FirewalledSite]:
         made.cluster.apply(web, service, deployment("closed", 1)[0], DENY_ALL)
         for name in ("web", "closed"):
             made.cluster.wait(f"deployment/{name}", "condition=Available", timeout_s=90.0)
+        # Tests compare the rules with a first reading, so the proxy must have caught up.
+        targets = [f"--to-destination {pod['status']['podIP']}:8080" for pod in made.pods("web")]
+        assert wait_until(
+            lambda: all(each in shell(far, "iptables-save | grep KUBE-SEP- || true") for each in targets), 30.0
+        )
         yield made
         far.argosy("stop")
         near.argosy("down")
