@@ -88,10 +88,10 @@ def test_a_crash_between_two_writes_is_found_confirmed_and_recorded(project: Pat
 
 @pytest.mark.soak
 def test_a_spent_budget_is_inconclusive_until_the_exploration_is_resumed() -> None:
-    done = explore(f"{OPERATOR} fixed", "--fault=crash", "--budget=1ms", "--json")
+    done = explore(f"{OPERATOR} fixed", "--fault=crash", "--budget=1ns", "--json")
     assert done.returncode == 3, done.stdout + done.stderr
     assert list(json.loads(done.stdout)["points"].values()).count("passed") == 1
-    done = explore(f"{OPERATOR} fixed", "--fault=crash", "--budget=1ms", "--resume")
+    done = explore(f"{OPERATOR} fixed", "--fault=crash", "--budget=1ns", "--resume")
     assert done.returncode == 0 and "No findings at 2 of 2" in done.stdout, done.stdout + done.stderr
 
 
