@@ -357,6 +357,11 @@ def find_mount_problem(source: str, target: str, root: str = "") -> str:
     if KERNEL_PATHS.fullmatch(target):
         is_own = os.path.normpath(source) == target
         return "" if is_own else f"cannot mount {source} at {target}, which belongs to the node's kernel file systems"
+    # containerd would replace the socket of the host's containerd, or the kubelet would talk to the host's.
+    host_path, node_path = os.path.realpath(source), re.sub(r"^/var/run(?=/|$)", "/run", target)
+    is_runtime_path = any(f"{node_path}/".startswith(f"{path}/") for path in PRIVATE_RUN_DIRS)
+    if node_path == "/run" or (is_runtime_path and host_path == node_path):
+        return f"cannot mount {source} at {target}, which holds the node's own runtime files"
     # Creating it is impossible in /sys, and would change the host's /dev.
     if FIXED_DIRS.match(target) and not os.path.exists(root + target):
         return f"cannot mount {source} at {target}, which does not exist and cannot be created"

@@ -116,6 +116,30 @@ def test_mounts_that_cannot_work_are_rejected(target: str) -> None:
         preflight.check_mounts(config)
 
 
+@pytest.mark.parametrize(
+    ("source", "target"),
+    [
+        ("/var/run", "/var/run/"),
+        ("/srv", "/run"),
+        ("/run/containerd", "/var/run/containerd"),
+        ("/var/run/containerd/containerd.sock", "/run/containerd/containerd.sock"),
+        ("/run/argosy", "/run/argosy"),
+    ],
+)
+def test_mounts_that_replace_the_nodes_runtime_files_are_rejected(source: str, target: str) -> None:
+    config = ClusterConfig("c", nodes=(NodeConfig("n", 1, 1, 1, mounts=(Mount(source, target),)),))
+    with pytest.raises(preflight.PreflightError, match="the node's own runtime files"):
+        preflight.check_mounts(config)
+
+
+@pytest.mark.root
+def test_an_existing_node_boots_without_the_hosts_run_directory(folder: Path) -> None:
+    binds = [("/var/run", "/var/run", True), (str(folder), "/run/containerd", True)]
+    skipped, names = boot(folder, "print(sorted(os.listdir(root + '/run')))", binds).splitlines()
+    assert skipped.startswith("cannot mount /var/run at /run")
+    assert names == "['containerd', 'lock', 'netns']"
+
+
 def test_mount_points_created_on_the_host_are_removed_with_the_last_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
