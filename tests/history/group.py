@@ -43,6 +43,7 @@ SMALL_LOG_FLAGS = ("--segment-bytes=200000", "--snapshot-bytes=50000", "--retain
 """Small limits, so that a 30 s run takes several snapshots and a lagging member receives one."""
 READ = pb.RangeRequest(key=b"any").SerializeToString()
 JOIN_TIMEOUT_S = 30.0
+LOG_TAIL_CHARS = 2000
 LOST_DISK_EXIT_CODE = 5
 """The exit code of a member whose peers know it with a different data directory."""
 SITECUSTOMIZE = """
@@ -227,7 +228,8 @@ class Group:
                     del self.members[member.name]
                     continue
                 assert code in member.allowed_exit_codes, (
-                    f"{member.name} ended with {code}: see {self.log(member.name)}"
+                    f"{member.name} ended with {code}: see {self.log(member.name)}, which ends with\n"
+                    + self.log(member.name).read_text()[-LOG_TAIL_CHARS:]
                 )
             for member in self.members.values():
                 if member.process is None and not member.holds:
