@@ -109,7 +109,6 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
         callbacks.raft,
         peers,
     )
-    wal.on_durable = callbacks.on_durable
     snapshots.is_congested = lambda node: peers.is_congested(str(node))
     identity = membership.identity = IdentityFile(disk, config.data_dir, membership.peer_keys, raft.term > 0, rng)
     deps.files.callback(identity.close)
@@ -136,6 +135,8 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
             fail=callbacks.fail,
         ),
     )
+    # Starting Raft above may sync the log, when the member cannot handle this callback yet.
+    wal.on_durable = callbacks.on_durable
     transfer = LeadershipTransfer(raft, membership, callbacks.is_stopped, callbacks.tick_soon)
     reconfiguration = Reconfiguration(
         config,

@@ -280,7 +280,13 @@ class Raft:
             log.error("raft stopped", error=error)
 
     def start(self) -> None:
-        """Start taking part in Raft."""
+        """Start taking part in Raft. If the log cannot be written, the member stops instead."""
+        # A new log's first entry must reach the disk before a leader's snapshot can. At startup, a snapshot with an
+        # empty log means that the log was lost.
+        try:
+            self._wal.sync_or_fail()
+        except WalFailed:
+            return
         self.is_started = True
         self._engine.postpone_election()
         self._start_first_election()

@@ -94,6 +94,8 @@ class IdentityFile:
             found = DataDirIdentity(0, rng.token(16).hex(), has_data, met, member)
             slots.init_slots(self._file)
             slots.write_slot(self._file, found)
+        else:
+            self._file.datasync()  # the previous process may have been killed just after its write
         self._identity = found
 
     @property

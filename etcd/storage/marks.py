@@ -74,6 +74,8 @@ class MarksFile:
             found = MarksFileContent()
             slots.init_slots(self._file)
             slots.write_slot(self._file, found)
+        else:
+            self._file.datasync()  # the previous process may have been killed just after its write
         self._content = found
         """The latest content, which may not be on disk yet."""
         self.local_marks = found.own

@@ -120,7 +120,7 @@ class RecordingDisk:
         self._disk.sync_dir(path)
         target = self._target(path)
         names = {name: self._inodes.get(f"{path}/{name}") for name in self._disk.listdir(path)}
-        for name in os.listdir(target):
+        for name in sorted(os.listdir(target)):  # oldest segment first, so that a kill leaves no gap in the log
             if name not in names and os.path.isfile(os.path.join(target, name)):
                 os.unlink(os.path.join(target, name))
         for name, inode in names.items():

@@ -212,6 +212,7 @@ class SnapshotManager:
                 self._disk.unlink(f"{self._directory}/{name}")
         if not self._disk.exists(self._file):
             return None
+        self._disk.sync_dir(self._directory)  # the previous process may have been killed just after its rename
         loaded = self._read(self._file)
         self.has_extended_format = loaded.header.format == EXTENDED_FORMAT
         self._restore(loaded)

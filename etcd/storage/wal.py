@@ -405,8 +405,12 @@ class Wal(LogIndex):
         return segment
 
     def _drop_segments(self) -> None:
-        """Delete the segments whose entries all precede the log's first index. The last segment always stays."""
-        while len(self._segments) > 1 and self._segments[1].max_earlier_index < self.first_index:
+        """Delete the segments whose entries all precede the log's first index. The last segment always stays.
+
+        So does the last durable entry, because a newer segment may still be empty.
+        """
+        keep_from = min(self.first_index, self.durable_index)
+        while len(self._segments) > 1 and self._segments[1].max_earlier_index < keep_from:
             segment = self._segments.pop(0)
             segment.file.close()
             try:
@@ -464,6 +468,10 @@ class Wal(LogIndex):
                 raise WalCorrupt(f"{path}: damaged at offset {self._offset}, and later segments follow")
             if loader.torn:
                 self._erase_tail(file, size)
+        # A killed process may have left its last writes in the page cache. Earlier segments were synced in full.
+        self._vote_file.datasync()
+        self._segments[-1].file.datasync()
+        self._disk.sync_dir(self._path)
         self._group = loader.group or 0
         self._written_last = loader.high
         self.since_snapshot_bytes = self.size_bytes

@@ -146,6 +146,20 @@ def test_segments_are_deleted_once_a_snapshot_covers_them() -> None:
     assert again[0] == (b"command 351", 351, 1)
 
 
+def test_the_last_synced_entry_stays_on_disk_while_a_new_segment_is_empty() -> None:
+    """A follower's snapshot may cover entries that it has not written yet."""
+    disk = SimDisk()
+    wal = open_wal(disk)
+    fill(wal, 1, 10)
+    for index in range(10, 20):
+        wal.add(bytes(500), index, 1)
+    wal._begin_segment(2, 0)  # as the writer thread does just before it writes them
+    wal.deleteEntriesTo(15)
+    disk.sync_dir("/w")
+    disk.power_cut()
+    assert open_wal(disk).last_index == 9
+
+
 def test_retain_bytes_keeps_entries_before_a_snapshot() -> None:
     wal = open_wal(SimDisk(), retain_bytes=110)
     fill(wal, 1, 50)
