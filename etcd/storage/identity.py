@@ -88,15 +88,10 @@ class IdentityFile:
         """
         path = f"{data_dir}/identity"
         self._file = disk.open(path, create=True)
-        found = slots.read_latest_slot(self._file, path, DataDirIdentity)
-        if found is None:
-            met = dict.fromkeys(others, LEGACY_IDENTITY) if has_data else {}
-            found = DataDirIdentity(0, rng.token(16).hex(), has_data, met, member)
-            slots.init_slots(self._file)
-            slots.write_slot(self._file, found)
-        else:
-            self._file.datasync()  # the previous process may have been killed just after its write
-        self._identity = found
+        met = dict.fromkeys(others, LEGACY_IDENTITY) if has_data else {}
+        self._identity = slots.load_or_create(
+            self._file, path, DataDirIdentity, lambda: DataDirIdentity(0, rng.token(16).hex(), has_data, met, member)
+        )
 
     @property
     def local_identity(self) -> str:

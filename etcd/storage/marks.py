@@ -69,16 +69,9 @@ class MarksFile:
         self._rng = rng
         self._submit = submit
         self._file = disk.open(path, create=True)
-        found = slots.read_latest_slot(self._file, path, MarksFileContent)
-        if found is None:
-            found = MarksFileContent()
-            slots.init_slots(self._file)
-            slots.write_slot(self._file, found)
-        else:
-            self._file.datasync()  # the previous process may have been killed just after its write
-        self._content = found
+        self._content = slots.load_or_create(self._file, path, MarksFileContent, MarksFileContent)
         """The latest content, which may not be on disk yet."""
-        self.local_marks = found.own
+        self.local_marks = self._content.own
         """This directory's marks that are on disk, and so may be shown to peers."""
 
     @property

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import struct
 import zlib
+from collections.abc import Callable
 from typing import Any, Final, Protocol, TypeVar
 
 import msgspec
@@ -70,3 +71,18 @@ def read_latest_slot(file: File, path: str, kind: type[N]) -> N | None:
             except msgspec.DecodeError as error:
                 raise WalCorrupt(f"{path}: {error}") from None
     return max(found, key=lambda value: value.number, default=None)
+
+
+def load_or_create(file: File, path: str, kind: type[N], create: Callable[[], N]) -> N:
+    """Return the file's value, or write and return the result of `create` if it has none. The value is durable.
+
+    Raises WalCorrupt, naming `path`, if the file cannot be decoded, or OSError.
+    """
+    found = read_latest_slot(file, path, kind)
+    if found is None:
+        found = create()
+        init_slots(file)
+        write_slot(file, found)
+    else:
+        file.datasync()  # the previous process may have been killed just after its write
+    return found
