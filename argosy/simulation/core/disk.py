@@ -117,12 +117,13 @@ class SimDisk:
         return path in self._names or path in self._dirs
 
     def sync_dir(self, path: str) -> None:
-        prefix = path.rstrip("/") + "/"
-        for name in [name for name in self._durable_names if name.startswith(prefix)]:
+        """Make the directory's own entries durable. As with fsync, those of its subdirectories are not included."""
+        directory = path.rstrip("/")
+        for name in [name for name in self._durable_names if name.rpartition("/")[0] == directory]:
             if name not in self._names:
                 del self._durable_names[name]
         for name, blob in self._names.items():
-            if name.startswith(prefix):
+            if name.rpartition("/")[0] == directory:
                 self._durable_names[name] = blob
 
     def free_bytes(self, _path: str) -> int:

@@ -68,3 +68,12 @@ def test_power_cut_keeps_only_what_was_synced() -> None:
     disk.power_cut()
     assert disk.listdir("/d") == ["kept"]
     assert disk.open("/d/kept").pread(100, 0) == b"durable"
+
+
+def test_syncing_a_directory_does_not_sync_its_subdirectories() -> None:
+    disk = SimDisk()
+    for path in ("/d/file", "/d/inner/file"):
+        disk.open(path, create=True).datasync()
+    disk.sync_dir("/d")
+    disk.power_cut()
+    assert disk.listdir("/d") == ["file"]
