@@ -21,3 +21,11 @@ def read_start_ticks(pid: int) -> int:
     except OSError:
         return 0
     return 0 if fields[STATE_FIELD] in (b"Z", b"X") else int(fields[START_FIELD])
+
+
+def is_still_running(pid: int, start_ticks: int) -> bool:
+    """Return whether the process that was recorded with this PID and start time is running.
+
+    The recorded time is 0 if the process had exited before it was read.
+    """
+    return 0 < start_ticks == read_start_ticks(pid)

@@ -219,4 +219,4 @@ def _read_child_pid(layout: Layout, name: str) -> int:
         pid, ticks = int(item["pid"]), int(item["ticks"])
     except (OSError, ValueError, KeyError, TypeError):
         return 0
-    return pid if children.read_start_ticks(pid) == ticks else 0
+    return pid if children.is_still_running(pid, ticks) else 0

@@ -41,7 +41,7 @@ def relay_pid(layout: Layout, member: str) -> int:
     """Return the PID of the relay of a LAN host, or 0 if none is running."""
     with contextlib.suppress(OSError, ValueError, KeyError), open(_record_path(layout, member), "rb") as file:
         record = json.load(file)
-        return int(record["pid"]) if 0 < children.read_start_ticks(record["pid"]) == record["ticks"] else 0
+        return int(record["pid"]) if children.is_still_running(record["pid"], record["ticks"]) else 0
     return 0
 
 

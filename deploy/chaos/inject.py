@@ -192,7 +192,7 @@ def _stop_healer(layout: Layout, fault: Fault) -> None:
         with open(_healer_file(layout, fault), encoding="ascii") as file:
             pid, ticks = (int(word) for word in file.read().split())
         os.unlink(_healer_file(layout, fault))
-        if pid != os.getpid() and children.read_start_ticks(pid) == ticks:
+        if pid != os.getpid() and children.is_still_running(pid, ticks):
             os.kill(pid, signal.SIGTERM)
 
 

@@ -18,6 +18,7 @@ from typing import Final
 from argosy.base import syscalls
 from argosy.base.errors import UserError
 from argosy.base.processes import STATE_FIELD
+from argosy.base.processes import is_still_running as is_still_running
 from argosy.base.processes import read_start_ticks as read_start_ticks
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.linux.polling import wait_until
@@ -99,7 +100,7 @@ def read_recorded_pids(path: str) -> set[int]:
     try:
         with open(path, encoding="utf-8") as file:
             read = json.load(file)
-        return {int(item["pid"]) for item in read.values() if read_start_ticks(item["pid"]) == item["ticks"]}
+        return {int(item["pid"]) for item in read.values() if is_still_running(item["pid"], item["ticks"])}
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return set()
 
@@ -199,7 +200,9 @@ def spawn(
         raise SpawnError(f"{arguments[0]}: {error}") from None
 
 
-def adopt_process(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> RunningProcess | None:
+def adopt_process(
+    pid: int, *, ticks: int | None = None, fds: Mapping[str, int] | None = None
+) -> RunningProcess | None:
     """Open a pidfd for a process that was started elsewhere, and return a handle for watching it.
 
     Return None if the process has exited, or if `ticks` is set and differs from its start time, which means that the
@@ -210,7 +213,7 @@ def adopt_process(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = N
     except OSError:
         return None
     found = read_start_ticks(pid)
-    if found == 0 or (ticks and found != ticks):
+    if found == 0 or ticks not in (None, found):
         os.close(pidfd)
         return None
     return RunningProcess(pid, found, pidfd, fds or {}, None, is_adopted=True)

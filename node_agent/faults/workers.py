@@ -17,7 +17,7 @@ import msgspec
 import argosy
 from argosy.base import syscalls
 from argosy.base.descriptors import wait_readable
-from argosy.base.processes import read_start_ticks
+from argosy.base.processes import is_still_running, read_start_ticks
 from argosy.daemon.fork import set_proc_cmdline
 
 KILL_TIMEOUT_S: Final = 10.0
@@ -54,7 +54,7 @@ class Workers:
     def pid(self, key: str) -> int:
         """Return a worker's PID, or 0 if it is not running."""
         record = self._records.get(key)
-        return record.pid if record and 0 < read_start_ticks(record.pid) == record.start_ticks else 0
+        return record.pid if record and is_still_running(record.pid, record.start_ticks) else 0
 
     def start(self, key: str, module: str, *arguments: str, descriptors: Collection[int] = ()) -> int:
         """Like `fork`, but run `python -m module` with these arguments."""

@@ -102,6 +102,6 @@ def find_lapse(cluster: LocalCluster, fault: Fault) -> str:
 
 def _signal(found: Iterable[tuple[int, int]], number: signal.Signals) -> None:
     for pid, ticks in sorted(found):
-        if children.read_start_ticks(pid) == ticks:
+        if children.is_still_running(pid, ticks):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)

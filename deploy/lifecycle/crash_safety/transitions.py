@@ -79,7 +79,7 @@ def _await_supervisor(layout: Layout) -> None:
         with open(layout.starting_file, "rb") as file:
             pid, ticks = json.load(file)
         limit_s = time_limits.step_timeout_s(launch.HEALTHY_TIMEOUT_S)
-        wait_until(lambda: not ticks or children.read_start_ticks(pid) != ticks or launch.is_running(layout), limit_s)
+        wait_until(lambda: not children.is_still_running(pid, ticks) or launch.is_running(layout), limit_s)
         os.unlink(layout.starting_file)
     if os.path.exists(layout.config_file) and is_stopping(layout):
         with contextlib.suppress(control_socket.ControlError):

@@ -161,7 +161,7 @@ def _path(layout: Layout, record: ChangeRecord) -> str:
 
 
 def _is_running(record: ChangeRecord) -> bool:
-    return not record.failed and record.pid != os.getpid() and children.read_start_ticks(record.pid) == record.ticks
+    return not record.failed and record.pid != os.getpid() and children.is_still_running(record.pid, record.ticks)
 
 
 def _write(path: str, record: ChangeRecord) -> None:

@@ -67,7 +67,7 @@ class ProxyFinder:
         if node is None or not node.pid:
             is_booting = node is not None and not node.last_exit
             return ProcessState(0, self._state.restarts, "" if is_booting else "its node is down")
-        if not self._start_ticks or children.read_start_ticks(self._state.pid) != self._start_ticks:
+        if not children.is_still_running(self._state.pid, self._start_ticks):
             self._state = ProcessState()
             for service in read_service_statuses(f"/proc/{node.pid}/root"):
                 if service["name"] == "proxy":
@@ -78,6 +78,6 @@ class ProxyFinder:
 
     def kill(self) -> None:
         """Kill the proxy, if it is running. The node starts it again."""
-        if self._start_ticks and (process := children.adopt_process(self._state.pid, ticks=self._start_ticks)):
+        if process := children.adopt_process(self._state.pid, ticks=self._start_ticks):
             process.send_signal(signal.SIGKILL)
             os.close(process.pidfd)
