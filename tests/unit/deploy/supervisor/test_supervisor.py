@@ -103,6 +103,12 @@ def eventually(check: Callable[[], bool]) -> None:
     assert wait_until(check, 15.0, poll_s=0.05)
 
 
+def start_all(layout: Layout) -> None:
+    """Start a supervisor and wait for all processes that stay up, because they start in no fixed order."""
+    launch.start_supervisor(layout)
+    eventually(lambda: all(pid_of(layout, f"{name}-1") for name in ("etcd", *RUNNING)))
+
+
 def test_dead_process_is_restarted_and_no_connection_is_refused(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "apiserver-1") > 0)
@@ -134,8 +140,7 @@ def test_processes_run_in_their_namespaces_whatever_becomes_of_others(layout: La
 
 
 def test_a_new_supervisor_adopts_the_children_and_their_sockets(layout: Layout, config: ClusterConfig) -> None:
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     keep = ("etcd-1", "apiserver-1", "controllers-1", "scheduler-1")
     before = {name: pid_of(layout, name) for name in keep}
     os.kill(pid_of(layout, "supervisor"), signal.SIGKILL)
@@ -149,8 +154,7 @@ def test_a_new_supervisor_adopts_the_children_and_their_sockets(layout: Layout, 
 
 def test_unrecorded_child_of_a_dead_supervisor_is_killed_and_replaced(layout: Layout, config: ClusterConfig) -> None:
     """The supervisor died before recording a child, which holds the API port or the etcd data directory."""
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     before = {name: pid_of(layout, name) for name in ("supervisor", "etcd-1", "apiserver-1", "scheduler-1")}
     kill(before["supervisor"])
     with open(layout.children_file, encoding="utf-8") as file:
@@ -168,8 +172,7 @@ def test_unrecorded_child_of_a_dead_supervisor_is_killed_and_replaced(layout: La
 
 
 def test_new_supervisor_restarts_processes_that_died_meanwhile(layout: Layout, config: ClusterConfig) -> None:
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     before = {name: pid_of(layout, name) for name in ("supervisor", "apiserver-1", "etcd-1")}
     for name in ("supervisor", "apiserver-1"):
         kill(before[name])
@@ -192,8 +195,7 @@ def change_store(layout: Layout, config: ClusterConfig) -> None:
 
 
 def test_api_server_is_not_restarted_when_etcd_membership_changes(layout: Layout, config: ClusterConfig) -> None:
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     first = pid_of(layout, "apiserver-1")
     change_store(layout, config)
     assert pid_of(layout, "apiserver-1") == first
@@ -205,8 +207,7 @@ def test_api_server_is_not_restarted_when_etcd_membership_changes(layout: Layout
 
 def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layout, config: ClusterConfig) -> None:
     """An API server from an earlier release can still be running under this release's supervisor."""
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     before = {name: pid_of(layout, name) for name in ("supervisor", "apiserver-1")}
     for pid in before.values():
         kill(pid)
@@ -273,8 +274,7 @@ def test_supervisor_is_a_singleton_and_survives_malformed_requests(layout: Layou
 
 
 def test_sigterm_stops_all_and_keeps_the_state(layout: Layout, config: ClusterConfig) -> None:
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     pid = pid_of(layout, "supervisor")
     os.kill(pid, signal.SIGTERM)
     eventually(lambda: children.read_start_ticks(pid) == 0)
@@ -284,16 +284,14 @@ def test_sigterm_stops_all_and_keeps_the_state(layout: Layout, config: ClusterCo
 
 
 def test_removal_leaves_nothing_but_logs(layout: Layout, config: ClusterConfig) -> None:
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     launch.delete_cluster(layout)
     assert not cleanup.has_any_remains(layout)
     assert os.path.isdir(layout.log_dir)
 
 
 def test_removal_after_the_supervisor_died(layout: Layout, config: ClusterConfig) -> None:
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "scheduler-1") > 0)
+    start_all(layout)
     os.kill(pid_of(layout, "supervisor"), signal.SIGKILL)
     os.unlink(layout.children_file)
     launch.delete_cluster(layout)
