@@ -30,12 +30,14 @@ async def test_a_new_member_restarts_after_a_power_cut_right_after_its_first_sna
 
 @scene(virtual_time)
 async def test_what_a_killed_member_left_in_the_page_cache_is_synced_before_it_is_used() -> None:
-    cluster, client = await start_cluster()
-    await put(client, 0, b"k")
-    await cluster.kill("m1", "m2", "m3", power=False)
+    cluster, client = await start_cluster(is_quick=True)
     disk = cluster.disks["m3"]
-    for blob in disk._names.values():
-        blob.synced = bytearray()
+    while not disk.exists("/m3/snapshot/snapshot"):
+        await put(client, 0, b"k", bytes(200))
+    await cluster.kill("m1", "m2", "m3", power=False)
+    for name, blob in disk._names.items():
+        if name != "/m3/snapshot/snapshot":  # its content is synced before it gets this name
+            blob.synced = bytearray()
     disk._durable_names.clear()
     cluster.boot("m3")
     while not cluster.members["m3"].is_open:
