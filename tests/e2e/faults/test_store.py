@@ -100,6 +100,8 @@ def test_writes_go_on_when_the_leader_is_killed(three: Cluster, kills: int) -> N
 def test_a_power_cut_loses_nothing_acknowledged(three: Cluster, shadows: Path, cuts: int) -> None:
     with WriteStream(three, f"cut-{cuts}", writers=8, pause_s=0.0) as stream:
         for _ in range(cuts):
+            # Two members are enough for writes, while the third may still wait out its restart backoff.
+            three.eventually(lambda: are_healthy(three, *MEMBERS))
             stream.wait_for_writes(200)
             cut_power(three, shadows, MEMBERS)
             stream.wait_for_writes()
