@@ -97,7 +97,11 @@ class CheckCompiler:
         if checker is not None:
             return checker
         entries: dict[str, FieldEntry] = {}
-        written = [(name, self._empty(item.type)) for name, item in built.fields.items() if item.writes_zero]
+        written = [
+            (name, list if item.type.shape is TypeKind.LIST else self._empty(item.type))
+            for name, item in built.fields.items()
+            if item.writes_zero
+        ]
         check = _struct_check(built.short_name, entries, written)
         self._structs[id(built)] = check
         self._pinned_types.append(built)  # Keep the type alive, so that its id() is not reused.
@@ -107,13 +111,12 @@ class CheckCompiler:
         return check
 
     def _empty(self, value_type: SchemaType) -> Callable[[], object]:
-        """Return a function that builds the value for a field that is absent but that Go would serialize even when
-        empty.
+        """Return a function that builds a type's zero value, for an absent field or a null list item or map value.
 
-        For a struct, that value contains the struct's own such fields.
+        For a struct, that value contains the fields that Go serializes even when they are empty.
         """
         if value_type.shape is not TypeKind.STRUCT:
-            return list if value_type.shape is TypeKind.LIST else zero_value_factory(value_type)
+            return zero_value_factory(value_type)
 
         def fill() -> object:
             value: dict[str, Any] = {}
@@ -149,17 +152,14 @@ class CheckCompiler:
         entry = self.value_check(element)
         if element.scalar is ScalarType.QUANTITY:
             entry.convert = go_scalars.canonical_quantity
-        return _map_check(entry, zero_value_factory(element))
+        return _map_check(entry, self._empty(element))
 
     def _list(self, element: SchemaType) -> CheckFunction:
-        return _list_check(self.value_check(element), zero_value_factory(element))
+        return _list_check(self.value_check(element), self._empty(element))
 
 
 def zero_value_factory(value_type: SchemaType) -> Callable[[], object]:
-    """Return a function that creates the zero value of a schema type, such as "" for a string or {} for a struct.
-
-    Upstream's JSON decoder replaces a null list item or map value with this value.
-    """
+    """Return a function that creates the zero value of a schema type, such as "" for a string or {} for a struct."""
     if value_type.shape is TypeKind.SCALAR and value_type.scalar is not None:
         value = ZERO_VALUES.get(value_type.scalar)
         return lambda: value

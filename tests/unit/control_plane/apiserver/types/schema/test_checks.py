@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.apiserver.types.schema import CompiledSchema, DefinitionCatalog, SchemaRegistry
-from argosy.control_plane.apiserver.types.schema.types import ScalarType, SchemaType
+from argosy.control_plane.apiserver.types.schema.types import ScalarType, SchemaType, TypeKind
 from argosy.kinds import BUILTIN_KINDS
 from argosy.objects.errors import ApiError
 from argosy.objects.meta import copy
@@ -160,6 +160,30 @@ def _micro_times(schema: SchemaType, seen: set[int], *path: str) -> Iterator[tup
             yield from _micro_times(item.type, seen, *path, name)
         if schema.element is not None:
             yield from _micro_times(schema.element, seen, *path, "*")
+
+
+def _with_one_item(schema: SchemaType, seen: set[int], item: Any) -> Iterator[Any]:
+    """Yield a value for every list or map of structs in a type, in which that list or map holds only `item`."""
+    if id(schema) in seen:
+        return
+    seen.add(id(schema))
+    for name, field in schema.fields.items():
+        yield from ({name: value} for value in _with_one_item(field.type, seen, item))
+    if schema.element is not None and schema.element.shape is TypeKind.STRUCT:
+        for value in (copy(item), *_with_one_item(schema.element, seen, item)):
+            yield [value] if schema.shape is TypeKind.LIST else {"key": value}
+
+
+def test_a_null_in_any_list_or_map_of_structs_is_decoded_like_an_empty_object() -> None:
+    compared = 0
+    for kind in BUILTIN_KINDS:
+        compiled = SCHEMAS.for_kind(kind.group, kind.version, kind.kind)
+        nulls, empties = (_with_one_item(compiled.type, set(), item) for item in (None, {}))
+        for null, empty in zip(nulls, empties, strict=True):
+            assert compiled.check(null).errors == compiled.check(empty).errors == []
+            assert null == empty, kind.kind
+            compared += 1
+    assert compared > 100
 
 
 def test_a_micro_time_has_six_decimals_wherever_there_is_one() -> None:
