@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import re
 from collections import Counter
@@ -98,7 +99,7 @@ class Tracer:
         code = 500
         message = ""
         applied: PipelineResult | None = None
-        is_after_crash = False
+        is_abandoned = False
         self.in_flight[request.verb] += 1
         try:
             applied = result = await self._handle(request)
@@ -106,7 +107,10 @@ class Tracer:
         except ConnectionDropped as dropped:
             applied = dropped.result
             # A crashed operator is cut off until it is killed. What it sends meanwhile depends only on timing.
-            is_after_crash = applied is None
+            is_abandoned = applied is None
+            raise
+        except (asyncio.CancelledError, ConnectionError):
+            is_abandoned = True  # The operator was killed or hung up, so the request has no response code.
             raise
         except ApiError as error:
             code = error.code
@@ -123,7 +127,7 @@ class Tracer:
             self.changes.update(ref for ref, _ in changed)
             self.writes += request.verb not in READS
             self.awaits_retry = code in (409, 429) or code >= 500
-            if len(self._trace.calls) < MAX_CALLS and not is_after_crash:
+            if len(self._trace.calls) < MAX_CALLS and not is_abandoned:
                 call = _describe_call(request, step, at_s, code, [obj for _, obj in changed])
                 self._trace.calls.append(structs.replace(call, message=message))
         if isinstance(result, WatchResult):

@@ -32,15 +32,24 @@ def test_a_long_lock_is_not_among_the_leases_that_a_crash_deletes() -> None:
     assert tracer.leases == {("a", "leader")}
 
 
-@pytest.mark.parametrize(("result", "codes"), [(None, []), (mock.Mock(), [500])], ids=["crashed", "lost response"])
-def test_a_request_between_a_crash_and_the_kill_is_not_traced(result, codes: list[int]) -> None:
+@pytest.mark.parametrize(
+    ("error", "codes"),
+    [
+        pytest.param(ConnectionDropped("fault"), [], id="cut off by a crash"),
+        pytest.param(asyncio.CancelledError(), [], id="killed while the server handles it"),
+        pytest.param(ConnectionResetError(), [], id="killed while it sends the body"),
+        pytest.param(ConnectionDropped("fault", mock.Mock()), [500], id="lost response"),
+        pytest.param(RuntimeError(), [500], id="internal error"),
+    ],
+)
+def test_a_request_that_the_operators_death_ends_is_not_traced_as_failed(error, codes: list[int]) -> None:
     trace = Trace()
     pipeline = mock.AsyncMock()
-    pipeline.handle.side_effect = ConnectionDropped("fault", result)
+    pipeline.handle.side_effect = error
     tracer = Tracer(pipeline, trace, mock.Mock())
     secrets = mock.Mock(plural="secrets", group="")
     request = mock.Mock(user_agent="", verb="create", resource=secrets, content_type="", body=b"{}")
-    with pytest.raises(ConnectionDropped):
+    with pytest.raises(type(error)):
         asyncio.run(tracer.handle_operator(request))
     assert [call.code for call in trace.calls] == codes
     assert tracer.in_flight.total() == 0
