@@ -43,7 +43,6 @@ def _describe(name: str) -> dict[str, str | int]:
 
     The state is `leftovers` if the cluster has no readable configuration.
     """
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec import cluster, restore_marker
     from argosy.deploy.spec.layout import Layout
@@ -57,9 +56,7 @@ def _describe(name: str) -> dict[str, str | int]:
         state = "leftovers"
     elif unfinished.list_interrupted(layout) or restore_marker.find_interrupted_restore(layout):
         state = "interrupted"
-    elif not launch.is_running(layout):
-        state = "stopped"
     else:
-        state = "stopping" if transitions.is_stopping(layout) else "running"
+        state = transitions.read_state(layout)
     nodes, stores = (len(config.nodes) + config.hollow_nodes, config.stores) if config is not None else (0, 0)
     return {"name": name, "state": state, "nodes": nodes, "stores": stores, "context": context_name(name)}

@@ -83,7 +83,12 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
             print_faults(faults, name)
     unfinished.check_not_interrupted(layout)
     journal.check_no_incomplete_faults(layout)
-    if transitions.is_stopping(layout):
+    state = transitions.read_state(layout)
+    if state == "stopped":
+        raise launch.LaunchError(
+            f"cluster {name!r} has stopped; run `argosy up{cluster_name_flag(name)}` to start it"
+        )
+    if state == "stopping":
         raise launch.LaunchError(
             f"cluster {name!r} is stopping; run `argosy stop{cluster_name_flag(name)}` to wait until it has stopped"
         )
