@@ -27,6 +27,7 @@ def serve(monkeypatch, *, is_stopping: bool, responses: int) -> None:
     monkeypatch.setattr(status, "_firewall_problem", lambda _: "")
     monkeypatch.setattr(store_health, "find_problems", lambda *_: [])
     monkeypatch.setattr(certificates, "find_expiring", lambda *_: {})
+    monkeypatch.setattr(cluster, "list_clusters", lambda: ["a"])
     cluster.save_config(cluster.ClusterConfig("a"), Layout("a"))
 
 
@@ -43,4 +44,4 @@ def test_status_fails_whenever_the_supervisor_exits(monkeypatch, responses: int)
 def test_a_cluster_is_listed_as_running_only_if_it_runs(monkeypatch, is_stopping, responses, state) -> None:
     serve(monkeypatch, is_stopping=is_stopping, responses=responses)
     listed = CliRunner().invoke(build_app(["clusters"]), ["clusters", "-o", "json"], catch_exceptions=False)
-    assert [item["state"] for item in json.loads(listed.stdout) if item["name"] == "a"] == [state]
+    assert [item["state"] for item in json.loads(listed.stdout)] == [state]
