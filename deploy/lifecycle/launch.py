@@ -20,6 +20,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.cluster import require_config as require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
+from argosy.deploy.spec.shared_directory import create_in
 from argosy.host import real_host
 
 SUPERVISOR_START_TIMEOUT_S: Final = 20.0
@@ -40,10 +41,10 @@ class LaunchError(UserError):
 def lock_cluster(layout: Layout) -> Iterator[None]:
     """Hold the lock for changing a cluster. Raises LaunchError if another command holds it."""
     folder = os.path.dirname(layout.run_dir)
-    os.makedirs(folder, mode=0o755, exist_ok=True)
     try:
         with contextlib.ExitStack() as held:
-            with locks.hold_file_lock(layout.renewal_lock_file):
+            with contextlib.ExitStack() as renewal:
+                create_in(folder, lambda: renewal.enter_context(locks.hold_file_lock(layout.renewal_lock_file)))
                 held.enter_context(locks.hold_file_lock(layout.lock_file, wait=False))
             # Even a command that fails may have started a supervisor, which must not stay in the login session.
             held.callback(systemd.move_supervisor_to_unit, layout)

@@ -31,6 +31,7 @@ from argosy.deploy.spec.layout import (
     is_cluster_name,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
+from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.files import atomic_file
 
 LOOPBACK: Final = "127.0.0.1"
@@ -395,7 +396,7 @@ class ClusterConfig:
 
 def save_config(config: ClusterConfig, layout: Layout) -> None:
     """Write the configuration atomically."""
-    os.makedirs(layout.state_dir, mode=0o700, exist_ok=True)
+    create_state_dir(layout)
     written = asdict(config)
     later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
     for name, usual in (

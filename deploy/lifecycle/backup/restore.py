@@ -33,6 +33,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.restore_marker import RestoreMarker
+from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.deploy.spec.topology import LOOPBACK
 from argosy.files import atomic_file, open_files
 from argosy.host import real_host
@@ -87,7 +88,7 @@ def restore_files(backup: BackupReader, layout: Layout, etcd_servers: str = "") 
             _remove_partial_files(layout)
         elif cleanup.has_any_remains(layout):
             cleanup.remove_cluster(layout)  # the leftovers of a cluster that has no configuration any more
-        os.makedirs(layout.state_dir, mode=0o700, exist_ok=True)
+        create_state_dir(layout)
         with restore_marker.hold_restore_lock(layout):
             restore_marker.write_marker(layout, marker)
             config = _write_files(backup, layout, saved, etcd_servers)

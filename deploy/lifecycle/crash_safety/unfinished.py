@@ -21,6 +21,7 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import children
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.files import atomic_file
 
 START_COMMANDS: Final = ("up", "server", "join")
@@ -102,7 +103,7 @@ class ChangeTracker:
         """
         record = ChangeRecord(command, subject, details, os.getpid(), children.read_start_ticks(os.getpid()))
         path = _path(self._layout, record)
-        os.makedirs(self._layout.state_dir, mode=0o700, exist_ok=True)
+        create_state_dir(self._layout)
         _write(path, record)
         self._begun[path] = replace(record, details=json.loads(json.dumps(details)))
 

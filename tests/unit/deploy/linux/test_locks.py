@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy.deploy.lifecycle import launch
 from argosy.deploy.linux import locks
+from argosy.deploy.spec import layout
 
 
 def test_one_holder_at_a_time(tmp_path: Path) -> None:
@@ -64,3 +66,23 @@ def test_stale_presence_lock_is_taken_over(tmp_path: Path) -> None:
     with locks.hold_kubectl_style_lock(str(path), 1.0):
         pass
     assert not path.exists()
+
+
+@pytest.mark.parametrize("removals", [1, 3])
+def test_a_cluster_is_locked_although_other_commands_remove_the_shared_directory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, removals: int
+) -> None:
+    monkeypatch.setattr(layout, "RUN_ROOT", str(tmp_path / "run"))
+    monkeypatch.setattr(launch.systemd, "move_supervisor_to_unit", lambda _: None)
+    pending, open_file = [None] * removals, os.open
+
+    def open_after_removal(path, *arguments, **options):
+        if pending:
+            pending.pop()
+            os.rmdir(tmp_path / "run")
+        return open_file(path, *arguments, **options)
+
+    monkeypatch.setattr(os, "open", open_after_removal)
+    with launch.lock_cluster(layout.Layout("a")):
+        assert not pending and os.path.exists(layout.Layout("a").lock_file)
+    assert not os.listdir(tmp_path)

@@ -1,0 +1,31 @@
+"""Creates files in the directories that all clusters share, which any command removes once they are empty."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Callable
+from typing import Final
+
+from argosy.deploy.spec.layout import Layout
+
+MAX_RETRIES: Final = 10
+
+
+def create_in(directory: str, create: Callable[[], object]) -> None:
+    """Create `directory` and call `create`. Retry if another command removes it in between. Raises OSError."""
+
+    def attempt() -> None:
+        os.makedirs(directory, mode=0o755, exist_ok=True)
+        create()
+
+    for _ in range(MAX_RETRIES):
+        # `makedirs` raises FileExistsError if the directory is removed just after it was found to exist.
+        with contextlib.suppress(FileNotFoundError, FileExistsError):
+            return attempt()
+    return attempt()
+
+
+def create_state_dir(layout: Layout) -> None:
+    """Create a cluster's state directory unless it exists. Raises OSError."""
+    create_in(os.path.dirname(layout.state_dir), lambda: os.makedirs(layout.state_dir, mode=0o700, exist_ok=True))
