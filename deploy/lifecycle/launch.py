@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from argosy.base.errors import UserError
 from argosy.base.well_known import cluster_name_flag
@@ -81,13 +81,18 @@ def reserve_port(config: ClusterConfig, layout: Layout, requested: int, default:
 
 def is_running(layout: Layout) -> bool:
     """Return whether a supervisor is listening, even one that is too busy to respond."""
+    return read_state(layout) != "stopped"
+
+
+def read_state(layout: Layout) -> Literal["running", "stopping", "stopped"]:
+    """Return the supervisor's state from a single request, because it may exit between two."""
     try:
-        control_socket.call(layout, "ping", timeout_s=PING_TIMEOUT_S)
+        response = control_socket.call(layout, "ping", timeout_s=PING_TIMEOUT_S)
     except control_socket.SupervisorTimeoutError:
-        return True
+        return "running"
     except control_socket.ControlError:
-        return False
-    return True
+        return "stopped"
+    return "stopping" if response.get("stopping") else "running"
 
 
 def write_cluster_files(config: ClusterConfig, layout: Layout) -> None:

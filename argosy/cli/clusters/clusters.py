@@ -43,7 +43,8 @@ def _describe(name: str) -> dict[str, str | int]:
 
     The state is `leftovers` if the cluster has no readable configuration.
     """
-    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec import cluster, restore_marker
     from argosy.deploy.spec.layout import Layout
 
@@ -57,6 +58,6 @@ def _describe(name: str) -> dict[str, str | int]:
     elif unfinished.list_interrupted(layout) or restore_marker.find_interrupted_restore(layout):
         state = "interrupted"
     else:
-        state = transitions.read_state(layout)
+        state = launch.read_state(layout)
     nodes, stores = (len(config.nodes) + config.hollow_nodes, config.stores) if config is not None else (0, 0)
     return {"name": name, "state": state, "nodes": nodes, "stores": stores, "context": context_name(name)}

@@ -38,7 +38,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.cli.faults.report import fault_to_json, print_faults
     from argosy.deploy.chaos import journal
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.lifecycle.store import store_health
     from argosy.deploy.linux import cgroups
@@ -83,7 +83,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
             print_faults(faults, name)
     unfinished.check_not_interrupted(layout)
     journal.check_no_incomplete_faults(layout)
-    state = transitions.read_state(layout)
+    state = launch.read_state(layout)
     if state == "stopped":
         raise launch.LaunchError(
             f"cluster {name!r} has stopped; run `argosy up{cluster_name_flag(name)}` to start it"

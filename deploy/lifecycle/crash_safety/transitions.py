@@ -10,7 +10,6 @@ import contextlib
 import json
 import os
 from collections.abc import Collection, Iterator
-from typing import Literal
 
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import unfinished
@@ -56,18 +55,7 @@ def record_starting_process(layout: Layout, pid: int) -> Iterator[None]:
 
 def is_stopping(layout: Layout) -> bool:
     """Return whether the supervisor is shutting the cluster down."""
-    return read_state(layout) == "stopping"
-
-
-def read_state(layout: Layout) -> Literal["running", "stopping", "stopped"]:
-    """Return the supervisor's state from a single request, because it may exit between two."""
-    try:
-        response = control_socket.call(layout, "ping", timeout_s=launch.PING_TIMEOUT_S)
-    except control_socket.SupervisorTimeoutError:
-        return "running"
-    except control_socket.ControlError:
-        return "stopped"
-    return "stopping" if response.get("stopping") else "running"
+    return launch.read_state(layout) == "stopping"
 
 
 def check_running(layout: Layout) -> None:
