@@ -146,13 +146,8 @@ class IngressHarness:
             return routes.build_routing_table(some, endpoints, lambda want: files.get(want, ""))
 
         found, _ = asyncio.run(self.refusals.apply(ingresses, build))
-        until = time.monotonic() + READY_TIMEOUT_S
-        while True:
-            with contextlib.suppress(ConnectionRefusedError):
-                self.connect().close()
-                return found
-            assert time.monotonic() < until, "nginx does not listen"
-            time.sleep(0.005)
+        wait_until_listening(self.nginx)
+        return found
 
     def connect(self) -> socket.socket:
         return socket.create_connection(("127.0.0.1", self.http_port), timeout=READY_TIMEOUT_S)
@@ -195,6 +190,14 @@ class IngressHarness:
         )
         connection.sock = context.wrap_socket(self.connect_tls(), server_hostname=sni or host)
         return exchange(connection, path, None, {"Host": host, **headers})
+
+
+def wait_until_listening(nginx: NginxProcess) -> None:
+    """Wait for the first worker. nginx opens its ports one by one, and starts the workers after the last."""
+    until = time.monotonic() + READY_TIMEOUT_S
+    while not nginx.worker_count:
+        assert time.monotonic() < until, "nginx does not listen"
+        time.sleep(0.005)
 
 
 def exchange(

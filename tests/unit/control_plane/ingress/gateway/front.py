@@ -8,7 +8,6 @@ import hashlib
 import http.client
 import socket
 import ssl
-import time
 from pathlib import Path
 
 from argosy.control_plane.ingress import nginx_config, routes
@@ -17,7 +16,7 @@ from argosy.control_plane.ingress.nginx_process import NginxProcess
 from argosy.control_plane.ingress.secret_files import SecretFile
 from tests.ports import free_ports
 from tests.programs import require_program
-from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, HttpResponse, exchange
+from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, HttpResponse, exchange, wait_until_listening
 from tests.unit.control_plane.ingress.gateway.world import RANGE, World
 
 FIRST_GATEWAY_IP = "127.77.0.1"
@@ -52,10 +51,7 @@ class GatewayHarness(World):
             addition=writing.render_gateway_config(self.plan(), RANGE, "", self.nginx.stream_module() or ""),
         )
         asyncio.run(self.nginx.apply(text))
-        until = time.monotonic() + READY_TIMEOUT_S
-        while not self.nginx.worker_count:
-            assert time.monotonic() < until, "nginx does not listen"
-            time.sleep(0.005)
+        wait_until_listening(self.nginx)
 
     def connect(self, port: int = 0, ip: str = FIRST_GATEWAY_IP) -> socket.socket:
         return socket.create_connection((ip, port or self.port), timeout=READY_TIMEOUT_S)
