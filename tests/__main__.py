@@ -30,6 +30,7 @@ LOW_PRIORITY_SESSIONS = ("core", "rest")
 """The sessions that run at a lower CPU priority."""
 NICE_COMMAND = ("nice", "-n", "5")
 CHECKS = ("make", "--no-print-directory", "lint", "types", "imports")
+MAX_ERROR_LINES = 10
 # pytest remembers here what failed.
 CACHE = ROOT / ".pytest_cache"
 
@@ -87,6 +88,14 @@ class PytestSession(LabeledProcess):
         except FileNotFoundError:
             return []
 
+    def last_errors(self) -> list[str]:
+        """Return the last error lines of the tracebacks, which pytest starts with an E."""
+        try:
+            lines = (self._cache / "failures.txt").read_text(errors="replace").splitlines()
+        except FileNotFoundError:
+            return []
+        return [line for line in lines if line.startswith("E  ")][-MAX_ERROR_LINES:]
+
 
 def main(
     sessions: Mapping[str, Sequence[str]] = SESSIONS, cache: Path = CACHE, checks: Sequence[str] = CHECKS
@@ -115,6 +124,8 @@ def main(
         break
     for session in running:
         # Repeat the failures at the end, where they are easy to find in a long log.
+        for line in session.last_errors() if codes[session] else ():
+            session.print_line(line)
         for test in session.failed_tests() if codes[session] else ():
             session.print_line(f"FAILED {test}")
     for session, code in codes.items():

@@ -83,6 +83,11 @@ def test_a_test_that_fails_once_fails_the_run(tmp_path: Path) -> None:
     assert "shaky | FAILED test_shaky.py::test_1\nshaky | failed, exit code 1\n" in done.stdout
 
 
+def test_the_error_is_repeated_at_the_end_of_the_log(tmp_path: Path) -> None:
+    done = run_sessions(tmp_path, broken=["raise OSError('the reason')"])
+    assert "OSError: the reason\nbroken | FAILED test_broken.py::test_0\nbroken | failed" in done.stdout
+
+
 def test_a_test_that_ends_its_session_fails_the_run(tmp_path: Path) -> None:
     done = run_sessions(tmp_path, cut=["__import__('os')._exit(0)"])
     assert (done.returncode, "pytest exited before it had finished" in done.stdout) == (1, True)
