@@ -267,7 +267,9 @@ class Supervisor:
                 if spec.kind in RECONFIGURABLE_KINDS and name in self.units and is_other:
                     await self._remove(name)
             self.sockets.close(moved)
-            for name in [name for name in self.units if name not in nodes and name not in self.process_specs]:
+            unwanted = [name for name in self.units if name not in nodes and name not in self.process_specs]
+            # A process can release its Lease only while its API server runs.
+            for name in sorted(unwanted, key=lambda name: self.units[name].stop_order):
                 await self._remove(name)
                 if name in before and before[name].kind == "etcd":
                     await asyncio.to_thread(self.network.remove_member, name)

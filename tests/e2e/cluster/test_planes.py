@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import socket
 import ssl
 from collections.abc import Iterator
@@ -69,6 +70,12 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[HighAvailabilityS
 def control_plane_states(plane: Machine) -> dict[str, str]:
     report = json.loads(plane.argosy("status", "-o", "json"))
     return {item["address"]: item["state"] for item in report["control_planes"]}
+
+
+def stopped_processes(plane: Machine) -> dict[str, int]:
+    """Return where the supervisor's log last reports the end of each process."""
+    log = Path(plane.layout.log_dir, "supervisor.log").read_text()
+    return {found[1]: found.start() for found in re.finditer(r"ended process=(\S+)", log)}
 
 
 def ready_dns_servers(cluster: Cluster) -> tuple[int, int]:
@@ -232,6 +239,9 @@ def test_control_planes_leave_one_by_one(site: HighAvailabilitySite) -> None:
     with load.running():
         for item in site.planes_except(last):
             assert "continue without this one" in item.argosy("down")
+            order = stopped_processes(item)
+            for holder in ("failover-1", "controllers-1", "scheduler-1"):
+                assert order[holder] < order["apiserver-1"] < order["dns-1"], "releasing a Lease needs the API server"
             staying.remove(item)
             wait_for_endpoints(staying)
             assert VIRTUAL_IP not in item.run("ip", "addr").stdout
