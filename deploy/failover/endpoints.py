@@ -8,6 +8,7 @@ resolvers retry. A partitioned machine considers itself first, but has no quorum
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from typing import Final
 
 from argosy import logs
@@ -45,23 +46,24 @@ class EndpointReconciler:
 
         To avoid conflicting writes, only the machine that comes first in the list of live control planes writes.
         """
-        written: LiveBackends | None = None
+        written: tuple[LiveBackends, Sequence[str]] | None = None
         resync_s = 0.0
         while True:
             found = await self._probes.wait_for_result()
+            planes = self._probes.probed_addresses
             if found.api[:1] != (self._config.address,):
                 written = None
-            elif found != written or self._clock.monotonic() >= resync_s:
+            elif (found, planes) != written or self._clock.monotonic() >= resync_s:
                 try:
                     async with asyncio.timeout(WRITE_TIMEOUT_S):
                         await asyncio.gather(*map(self._write, self._objects(found)))
                         now = rfc3339(self._clock.now())
-                        await mark_lost_pods(self._client, self._probes.probed_addresses, found.api, now)
+                        await mark_lost_pods(self._client, planes, found.api, now)
                 except (ApiError, TimeoutError) as error:
                     log.warning("cannot update endpoints; will retry", error=error)
                     written = None
                 else:
-                    written, resync_s = found, self._clock.monotonic() + RESYNC_PERIOD_S
+                    written, resync_s = (found, planes), self._clock.monotonic() + RESYNC_PERIOD_S
 
     def _objects(self, found: LiveBackends) -> list[ResourceObject]:
         """Return the desired Endpoints and EndpointSlices of the `kubernetes`, DNS and metrics Services.

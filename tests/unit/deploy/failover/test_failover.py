@@ -47,6 +47,7 @@ class FailoverHarness:
         self.unseen: set[tuple[str, str]] = set()
         """The (source, target) pairs that cannot reach each other."""
         self.closed: set[tuple[str, int]] = set()
+        self.members: tuple[str, ...] = PLANES
 
     async def __aenter__(self) -> FailoverHarness:
         await self.network.host("server").serve("api:6444", self.api.methods())
@@ -73,7 +74,7 @@ class FailoverHarness:
             return (ip, port) not in self.closed
 
         config, client = Config("unit", own, ()), Client(self.network.host(own), ["api:6444"])
-        probes = ControlPlaneProber(config, lambda: PLANES, probe)
+        probes = ControlPlaneProber(config, lambda: self.members, probe)
         holder = VirtualIpHolder(config, self.host, client, self.kernels[own], probes.is_down)
         keeper = EndpointReconciler(config, self.host.clock, client, probes)
         self.tasks[own] = asyncio.create_task(run_together(probes, holder, keeper))
@@ -182,3 +183,6 @@ async def test_pods_of_a_lost_control_plane_are_not_ready_and_those_of_a_removed
         await asyncio.sleep(2.5)
         ready = {meta.name(pod): conditions.is_true(pod, "Ready") for pod in world.api.all("pods")}
         assert ready == {A: False, B: True, C: True}
+        world.members = (B, C)
+        await asyncio.sleep(2)
+        assert {meta.name(pod) for pod in world.api.all("pods")} == {B, C}
