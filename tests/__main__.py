@@ -124,10 +124,11 @@ def main(
         break
     for session in running:
         # Repeat the failures at the end, where they are easy to find in a long log.
-        for line in session.last_errors() if codes[session] else ():
-            session.print_line(line)
-        for test in session.failed_tests() if codes[session] else ():
-            session.print_line(f"FAILED {test}")
+        if codes[session]:
+            for line in session.last_errors():
+                session.print_line(line)
+            for test in session.failed_tests():
+                session.print_line(f"FAILED {test}")
     for session, code in codes.items():
         session.print_line("passed" if code == 0 else f"failed, exit code {code}")
     if os.geteuid() != 0:

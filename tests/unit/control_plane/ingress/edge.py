@@ -12,7 +12,6 @@ import json
 import socket
 import ssl
 import threading
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -28,6 +27,7 @@ from argosy.control_plane.ingress import fake_certificate, nginx_config, routes,
 from argosy.control_plane.ingress.nginx_process import NginxProcess
 from argosy.control_plane.ingress.rejections import RejectionTracker
 from argosy.control_plane.ingress.secret_files import SecretFile
+from argosy.deploy.linux.polling import wait_until
 from argosy.host import real_host
 from argosy.objects.types import JsonObject
 from tests.ports import free_ports
@@ -194,10 +194,7 @@ class IngressHarness:
 
 def wait_until_listening(nginx: NginxProcess) -> None:
     """Wait for the first worker. nginx opens its ports one by one, and starts the workers after the last."""
-    until = time.monotonic() + READY_TIMEOUT_S
-    while not nginx.worker_count:
-        assert time.monotonic() < until, "nginx does not listen"
-        time.sleep(0.005)
+    assert wait_until(lambda: nginx.worker_count > 0, READY_TIMEOUT_S, 0.005), "nginx does not listen"
 
 
 def exchange(
