@@ -87,6 +87,8 @@ class Matrix:
     names: Collection[str] = tuple(CASES)
     interval_s: float = 0.4
     timeout_s: float = 120.0
+    replaced_at_once: int = len(CASES)
+    """Replacing many pods at once can starve the injector of an emulated node, which counts as a lapse."""
     _first: dict[str, int] = field(default_factory=dict)
     """The index of each pod's first attempt under its fault."""
 
@@ -114,14 +116,9 @@ class Matrix:
         self.run(f"kubectl delete podfaults --all; kubectl delete namespace {NAMESPACE} --wait=false")
 
     def replace_pods(self) -> None:
-        before = {pod["uid"] for status in self._statuses().values() for pod in _pods(status)}
-        self.run(f"{KUBECTL} delete pod --force {' '.join(f'{name}-0' for name in self.names)} 2>&1")
-
-        def has_only_new_pods() -> bool:
-            pods = [pod for status in self._statuses().values() for pod in _pods(status)]
-            return before.isdisjoint(pod["uid"] for pod in pods if pod["name"] != "server-0")
-
-        self._wait(has_only_new_pods, "the old pods to stop")
+        names = [f"{name}-0" for name in self.names]
+        for first in range(0, len(names), self.replaced_at_once):
+            self._replace(names[first : first + self.replaced_at_once])
 
     def kill_injector(self) -> None:
         self._kill("-m argosy.node_agent.faults.(injector|keeper) ")
@@ -148,8 +145,8 @@ class Matrix:
         self._kill("argosy.node_agent.faults.")
         self._wait(lambda: any(each.get("lapses") for each in self._statuses().values()), "a lapse to be reported")
 
-    def check(self) -> set[str]:
-        """Assert that the faults hold and that each escape lies in a reported lapse. Return those that lapsed."""
+    def check(self) -> dict[str, list[dict]]:
+        """Assert that the faults hold and that each escape lies in a reported lapse. Return the lapses by fault."""
         self._wait(lambda: not self._pids("faults.stand_in"), "the kubelet to take over")
         self._wait_until_active()
         self._wait_until_held()
@@ -160,7 +157,7 @@ class Matrix:
             if (escapes := _unreported(CASES[name], attempts[self._first[name] :], statuses[name].get("lapses", [])))
         }
         assert not unreported, unreported
-        return {name for name, status in statuses.items() if status.get("lapses")}
+        return {name: status["lapses"] for name, status in statuses.items() if status.get("lapses")}
 
     def heal_without_the_kubelet(self) -> None:
         """Delete the faults while the kubelet is down, and wait until every pod succeeds again."""
@@ -190,6 +187,17 @@ class Matrix:
     def _create(self, *objects: dict) -> None:
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
         self.run(f"{KUBECTL} create -f - <<'END'\n{text}\nEND")
+
+    def _replace(self, names: list[str]) -> None:
+        def list_uids() -> set[str]:
+            return {
+                pod["uid"] for status in self._statuses().values() for pod in _pods(status) if pod["name"] in names
+            }
+
+        before = list_uids()
+        self.run(f"{KUBECTL} delete pod --force {' '.join(names)} 2>&1")
+        self._wait(lambda: before.isdisjoint(list_uids()), "the old pods to stop")
+        self._wait_until_active()
 
     def _kubelet(self, command: str) -> None:
         self.argosy(f"chaos {command} {self.node}/agent --name {self.node_cluster or self.cluster}")

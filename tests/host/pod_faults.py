@@ -35,12 +35,15 @@ def assert_faults_hold_through_disturbances(cluster: Cluster) -> None:
     """Run the fault matrix for the faults that use cgroups or netem, and one each on volumes and HTTP."""
     names = ("partition", "delay", "pause", "cpu", "memory", "io-error", "http-abort")
     run = functools.partial(cluster.vm.run, quiet=True, timeout_s=SLOW_S)
-    matrix = Matrix(run, cluster.names[0], "node-1", "node-1", names=names, interval_s=3, timeout_s=SLOW_S)
+    matrix = Matrix(
+        run, cluster.names[0], "node-1", "node-1", names=names, interval_s=3, timeout_s=SLOW_S, replaced_at_once=2
+    )
     try:
         matrix.start()
         for disturbance in DISTURBANCES:
             getattr(matrix, disturbance)()
-            assert matrix.check() == set(), disturbance
+            lapses = matrix.check()
+            assert not lapses, f"faults lapsed during {disturbance}: {lapses}"
         matrix.heal_without_the_kubelet()
     finally:
         matrix.stop()

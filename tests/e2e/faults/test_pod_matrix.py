@@ -87,13 +87,13 @@ def test_every_lasting_effect_has_a_case() -> None:
 @pytest.mark.parametrize("disturbance", DISTURBANCES)
 def test_faults_hold(matrix: Matrix, disturbance: str) -> None:
     getattr(matrix, disturbance)()
-    assert matrix.check() == set()
+    assert matrix.check() == {}
 
 
 def test_faults_whose_workers_die_return_and_report_the_lapse(matrix: Matrix, request: pytest.FixtureRequest) -> None:
     begun_s = time.time()
     matrix.kill_workers()
-    lapsed = matrix.check()
+    lapsed = set(matrix.check())
     assert {"dns", "memory", "io-error"} <= lapsed and lapsed.isdisjoint({"partition", "peer", "pause", "failure"})
     said = matrix.argosy(f"chaos status --name {matrix.cluster}")
     assert re.search(r"Warning: fault dns lapsed on fault-matrix/dns-0 at \S+Z for up to [\d.]+ s: ", said)
