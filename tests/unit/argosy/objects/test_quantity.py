@@ -3,7 +3,7 @@
 from fractions import Fraction
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from argosy.objects import quantity
@@ -25,6 +25,7 @@ SUFFIXES = {
         ("0.001", "1m"), ("0.0001", "100u"), ("-1", "-1"), ("-1024Ki", "-1Mi"), ("+3", "3"), (".5", "500m"),
         ("5.", "5"), ("0.1Ki", "102400m"), ("0.5Ki", "512"), ("123Mi", "123Mi"), ("8000Ei", "9223372036854775807"),
         ("1n", "1n"), ("0.1n", "1n"), ("12345678901234567890", "9223372036854775807"),
+        ("3312.5Ki", "3392000"), ("3392000", "3392k"),
     ],
 )  # fmt: skip
 def test_canonical_text(text: str, canonical: str) -> None:
@@ -59,6 +60,7 @@ def test_json_numbers() -> None:
 
 
 @given(st.integers(0, 10**7), st.integers(0, 3), st.sampled_from(sorted(SUFFIXES)), st.booleans())
+@example(33125, 1, "Ki", False)
 def test_value_is_exact(digits: int, places: int, suffix: str, negative: bool) -> None:
     text = ("-" if negative else "") + f"{digits / 10**places:.{places}f}" + suffix
     exact = abs(Fraction(text.removesuffix(suffix) or "0") * SUFFIXES[suffix]) * 10**9
@@ -67,7 +69,11 @@ def test_value_is_exact(digits: int, places: int, suffix: str, negative: bool) -
     assert parsed.nano == (-rounded_up if negative else rounded_up)
     again = quantity.parse(str(parsed))
     assert again.nano == parsed.nano
-    assert str(again) == str(parsed), "canonical text is its own canonical text"
+    if parsed.format is Format.BINARY_SI and str(parsed).endswith("000"):
+        # As in upstream's formatter, 3312.5Ki becomes 3392000, which has no binary suffix and next becomes 3392k.
+        assert str(again) == str(quantity.Quantity(parsed.nano, Format.DECIMAL_SI))
+    else:
+        assert str(again) == str(parsed), "canonical text is its own canonical text"
 
 
 @given(st.integers(-(10**15), 10**15), st.integers(-(10**15), 10**15), st.sampled_from(list(Format)))
