@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import json
 import os
 import re
@@ -51,6 +52,16 @@ def simulate_reboot(name: str) -> None:
         if item.startswith(f"argosy-{name}-"):
             subprocess.run(["ip", "netns", "del", item], check=True)
     shutil.rmtree(f"/run/argosy/{name}")
+
+
+def try_to_remove(directory: Path) -> bool:
+    """Remove a directory and return whether it is gone. It remains if a process creates a file in it meanwhile."""
+    try:
+        shutil.rmtree(directory)
+    except OSError as error:
+        if error.errno not in (errno.ENOTEMPTY, errno.ENOENT):
+            raise
+    return not directory.exists()
 
 
 def snapshot_network() -> str:

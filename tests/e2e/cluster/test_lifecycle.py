@@ -246,7 +246,8 @@ def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
     # Remove the cluster's state while its processes are still running.
     shutil.rmtree(kept.state, ignore_errors=True)  # a restarting etcd may recreate its directory
     assert not (kept.state / "cluster.json").exists()
-    shutil.rmtree(f"/run/argosy/{kept.name}")
+    # The supervisor writes there whenever it restarts a process, as it now does with etcd.
+    kept.eventually(lambda: host.try_to_remove(Path("/run/argosy", kept.name)), what="the run directory is removed")
     kept.argosy("down")
     assert_cluster_removed(kept)
     assert host.snapshot_network() == network

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 
 import pytest
 
 from argosy.testing import Cluster
+from tests.e2e import host
 from tests.e2e.stream import WriteStream
 
 
@@ -55,7 +55,7 @@ def test_etcd_scales_up_and_down_under_load_without_losing_writes(one: Cluster) 
         assert members(one) == ["etcd-2", "etcd-3", "etcd-5"], "the first one, by whose flags all began, is gone"
         stream.wait_for_writes()
         server, refused = one.processes()["apiserver-1"].pid, len(stream.refused)
-        shutil.rmtree(one.state / "stores" / "etcd-3")
+        one.eventually(lambda: host.try_to_remove(one.state / "stores" / "etcd-3"), what="its data is removed")
         one.argosy("store replace", "etcd-3")
         stream.wait_for_writes()
         one.argosy("up", "--stores", "1")
