@@ -246,8 +246,10 @@ def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
     # Remove the cluster's state while its processes are still running.
     shutil.rmtree(kept.state, ignore_errors=True)  # a restarting etcd may recreate its directory
     assert not (kept.state / "cluster.json").exists()
+    run_dir = Path("/run/argosy", kept.name)
+    assert run_dir.is_dir()
     # The supervisor writes there whenever it restarts a process, as it now does with etcd.
-    kept.eventually(lambda: host.try_to_remove(Path("/run/argosy", kept.name)), what="the run directory is removed")
+    kept.eventually(lambda: host.try_to_remove(run_dir), what="the run directory is removed")
     kept.argosy("down")
     assert_cluster_removed(kept)
     assert host.snapshot_network() == network
