@@ -6,6 +6,9 @@ first endpoint even after that is gone, and a flow begun before the Service had 
 TCP connections to a dead endpoint end by themselves. But one begun to an external address before it had rules was
 forwarded untranslated (usually in a loop with the router), and its retransmissions follow that entry and never reach
 the Service.
+
+An address also has no rules for a moment when it gets endpoints, because iptables commits the removal of its REJECT or
+DROP rule before its DNAT rule.
 """
 
 from __future__ import annotations
@@ -33,19 +36,33 @@ def find_stale_entries(old: Iterable[ServicePort], new: Iterable[ServicePort]) -
 
 
 def _lost_connections(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[DeleteArgs]:
-    """Return `conntrack` arguments that delete pending TCP connections to a Service's newly added external addresses.
+    """Return `conntrack` arguments that delete pending TCP connections to external addresses that are new or now lead
+    to endpoints.
 
-    Those began before any rule existed and would never reach it. Connections already translated to an endpoint have a
-    different --reply-src and are kept.
+    Those began while no rule matched and would never reach the Service. Connections already translated to an endpoint
+    have a different --reply-src and are kept.
     """
-    before = {(ip, port.port) for port in old for ip in port.external_ips + port.load_balancer_ips}
+    before = {(ip, port.port): port for port in old if port.protocol == "tcp" for ip in _external_addresses(port)}
     return [
         (*_start(port), "--orig-dst", ip, "--reply-src", ip, "--dport", str(port.port), "--state", "SYN_SENT")
         for port in new
         if port.protocol == "tcp"
-        for ip in port.external_ips + port.load_balancer_ips
-        if (ip, port.port) not in before
+        for ip in _external_addresses(port)
+        if (was := before.get((ip, port.port))) is None or _is_newly_served(was, port)
     ]
+
+
+def _external_addresses(port: ServicePort) -> tuple[str, ...]:
+    return (*port.external_ips, *port.load_balancer_ips)
+
+
+def _is_newly_served(old: ServicePort, new: ServicePort) -> bool:
+    """Return whether traffic that this node refused or dropped now reaches an endpoint."""
+    return (
+        (new.has_endpoints and not old.has_endpoints)
+        or bool(new.internal_endpoints and not old.internal_endpoints)
+        or bool(new.external_endpoints and not old.external_endpoints)
+    )
 
 
 def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[DeleteArgs]:
@@ -62,7 +79,7 @@ def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[DeleteA
     for key, port in after.items():
         was = before.get(key)
         if port.has_endpoints:
-            routed = _destinations(was) if was and was.has_endpoints else []
+            routed = _destinations(was) if was and not _is_newly_served(was, port) else []
             result.update(dict.fromkeys(each for each in _destinations(port) if each not in routed))
     return list(result)
 
@@ -82,7 +99,7 @@ def _start(port: ServicePort) -> DeleteArgs:
 
 def _destinations(port: ServicePort) -> list[DeleteArgs]:
     start = _start(port)
-    ips = (port.cluster_ip, *port.external_ips, *port.load_balancer_ips)
+    ips = (port.cluster_ip, *_external_addresses(port))
     result: list[DeleteArgs] = [(*start, "--orig-dst", ip, "--dport", str(port.port)) for ip in ips]
     if port.node_port:
         result.append((*start, "--dport", str(port.node_port)))

@@ -112,13 +112,17 @@ def _refused_then_served(cluster: Cluster, space: str) -> None:
         command_in_node(cluster, "node-1", "conntrack", "-D", "-p", "tcp", "--orig-dst", ROUTED_EXTERNAL_IP),
         check=False,
     )
+    # A Service rightly refuses a retransmission until it has endpoints, so the address is added after those.
+    cluster.apply(web.service(space))
+    by_cluster_ip = (*curl[:-1], f"http://{cluster.get('service', 'web', '-n', space)['spec']['clusterIP']}/")
+    cluster.eventually(lambda: run([*places["node-1"], *by_cluster_ip], check=False).stdout.strip() in names)
     patient = ("curl", "-s", "-m", "60", f"http://{ROUTED_EXTERNAL_IP}/")
     early = subprocess.Popen([*lan, *patient], stdout=subprocess.PIPE, text=True)
     try:
         cluster.eventually(lambda: "SYN_SENT" in run(tracked).stdout)
         cluster.apply(web.service(space, externalIPs=[ROUTED_EXTERNAL_IP]))
         answer, _ = early.communicate(timeout=70)
-        assert answer.strip() in names, "a connection that began before the Service was there"
+        assert answer.strip() in names, "a connection that began before the Service had the address"
     finally:
         early.kill()
         early.wait()

@@ -43,12 +43,19 @@ def test_tcp_cleanup_covers_new_external_addresses() -> None:
     assert [entry[5:] for entry in conntrack.find_stale_entries((), external)] == [
         ("--orig-dst", EXTERNAL, "--reply-src", EXTERNAL, "--dport", "80", "--state", "SYN_SENT")
     ]
-    assert (
-        conntrack.find_stale_entries(
-            external, build_service_ports(service_shape(external_ip=True), [ready_endpoint(1)])
-        )
-        == []
+    one, two = (
+        build_service_ports(service_shape(external_ip=True), [ready_endpoint(last) for last in range(1, count + 1)])
+        for count in (1, 2)
     )
+    assert conntrack.find_stale_entries(external, one) == conntrack.find_stale_entries((), external)
+    assert conntrack.find_stale_entries(one, two) == []
+
+
+def test_tcp_cleanup_covers_an_address_that_had_only_udp() -> None:
+    udp, tcp = (
+        build_service_ports(service_shape(protocol=protocol, external_ip=True), []) for protocol in ("UDP", "TCP")
+    )
+    assert conntrack.find_stale_entries(udp, (*udp, *tcp)) == conntrack.find_stale_entries((), tcp) != []
 
 
 def test_udp_flows_stay_with_an_endpoint_for_as_long_as_it_serves() -> None:

@@ -15,7 +15,8 @@ from typing import Any
 import pytest
 
 from argosy.daemon.exposition import render_body
-from argosy.node_agent.proxy import service_ports
+from argosy.node_agent.network.command import run
+from argosy.node_agent.proxy import iptables, service_ports
 from argosy.node_agent.proxy.conntrack import MAX_DELETE_COMMANDS, ConntrackCleaner, find_stale_entries
 from argosy.node_agent.proxy.iptables import IptablesApplier
 from argosy.node_agent.proxy.nftables import NftablesApplier
@@ -179,6 +180,36 @@ def test_a_connection_that_began_before_its_address_had_rules_arrives(
     asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries((), new)))
     client.join()
     assert [answer.split(" ")[0] for answer in answers] == [PODS[0]]
+
+
+@pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["tcp", "udp"])
+@pytest.mark.parametrize("elsewhere", [(), PODS[1:2]], ids=["no endpoints", "no local endpoints"])
+def test_a_flow_that_began_between_the_commits_of_filter_and_nat_arrives(
+    lan: Any, pods: dict[str, str], monkeypatch: pytest.MonkeyPatch, kind: int, elsewhere: Sequence[str]
+) -> None:
+    kernel = Kernel(lan, "iptables")
+    spec = {"externalIPs": [ROUTED_IP], "externalTrafficPolicy": "Local"}
+    before, after = ports(elsewhere, node_name="node-2", **spec), ports(PODS[:1], **spec)
+    kernel.sync_all(before)
+    with run_in_namespace(lan.client, lambda: socket.socket(type=kind)) as client:
+
+        async def commit_one_by_one(command: Sequence[str], text: str) -> None:
+            filter_table, nat_table, _ = text.split("COMMIT\n")
+            await run(command, filter_table + "COMMIT\n")
+            client.setblocking(False)
+            client.connect_ex((ROUTED_IP, 80))
+            if kind == socket.SOCK_DGRAM:
+                client.send(b"who")
+            assert ROUTED_IP in lan.run("conntrack", "-L"), "neither refused nor translated"
+            await run(command, nat_table + "COMMIT\n")
+
+        monkeypatch.setattr(iptables, "run", commit_one_by_one)
+        kernel.sync_changes(after)
+        asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries(before, after)))
+        client.settimeout(20)
+        if kind == socket.SOCK_DGRAM:
+            client.send(b"who")
+        assert client.recv(200).decode().split(" ")[0] == PODS[0]
 
 
 def test_service_without_endpoints_refuses_connections(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
