@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import bisect
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from operator import itemgetter
 from typing import Final
 
@@ -119,23 +120,45 @@ class History:
         return lines[: bisect.bisect(lines, t, key=_TIME)]
 
     def snapshot_at(self, t: float) -> Snapshot:
-        """Return the snapshot that `argosy.why` needs to explain the cluster at time `t`."""
+        """Return the snapshot that `argosy.why` needs to explain the cluster at time `t`.
+
+        It reads logs on demand, so use it before adding more lines up to that time.
+        """
         objects = self.objects_at(t)
-        logs = {
-            LogKey(meta.namespace(pod), meta.name(pod), container, previous): [
-                line["text"]
-                for line in self.container_log_at(pod, container, t, previous=previous)[-SNAPSHOT_LOG_LINES:]
-            ]
-            for key, pod in objects.items()
-            if key.startswith("pods/")
-            for container in container_names(pod)
-            for previous in (False, True)
-        }
+        logs = _LogTails(self, [pod for key, pod in objects.items() if key.startswith("pods/")], t)
         complete = [ALL_KINDS, *(qualified_kind(kind.api_version, kind.kind) for kind in kinds.BUILTIN_KINDS)]
         for spec in map(meta.spec, self.objects_at(t, CRD_RESOURCE).values()):
             complete.append(qualified_kind(f"{spec['group']}/", spec["names"]["kind"]))
         cluster = self.lines[0].get("cluster") or well_known.DEFAULT_CLUSTER_NAME
         return Snapshot(objects.values(), now=t, logs=logs, complete=complete, cluster=cluster)
+
+
+class _LogTails(Mapping[LogKey, Sequence[str]]):
+    """The last lines of each container's logs at one moment. The rules need few, so they are read on demand."""
+
+    def __init__(self, history: History, pods: Sequence[JsonObject], t: float) -> None:
+        self._history = history
+        self._pods = pods
+        self._t = t
+
+    @cached_property
+    def _pods_by_name(self) -> dict[tuple[str, str], JsonObject]:
+        return {(meta.namespace(pod), meta.name(pod)): pod for pod in self._pods}
+
+    def __getitem__(self, key: LogKey) -> list[str]:
+        pod = self._pods_by_name.get((key.namespace, key.pod))
+        if pod is None or key.container not in container_names(pod):
+            raise KeyError(key)
+        lines = self._history.container_log_at(pod, key.container, self._t, previous=key.previous)
+        return [line["text"] for line in lines[-SNAPSHOT_LOG_LINES:]]
+
+    def __iter__(self) -> Iterator[LogKey]:
+        for (namespace, name), pod in self._pods_by_name.items():
+            for container in container_names(pod):
+                yield from (LogKey(namespace, name, container, previous) for previous in (False, True))
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
 
 
 def container_names(pod: JsonObject) -> list[str]:

@@ -56,7 +56,8 @@ def qualified_kind(api_version: str, kind: str) -> str:
 
 def object_kind(obj: JsonObject) -> str:
     """Return an object's kind, followed by its API group unless the kind is built in."""
-    return qualified_kind(str(obj.get("apiVersion", "")), str(obj.get("kind", "")))
+    api_version, kind = obj.get("apiVersion", ""), str(obj.get("kind", ""))
+    return kind if api_version == "v1" else qualified_kind(str(api_version), kind)  # Most objects are pods.
 
 
 def to_unix_seconds(timestamp: object) -> float:
@@ -101,7 +102,7 @@ class Snapshot:
         self.now = now
         self.missing_lookups: dict[ObjectLookup | LogKey, None] = {}
         """The lookups and logs that rules requested but the snapshot lacks, in request order."""
-        self._logs = logs or {}
+        self._logs = {} if logs is None else logs
         self._cluster = cluster
         self._flags = ["--context", context] * bool(context) + ["--kubeconfig", kubeconfig] * bool(kubeconfig)
         self._objects: dict[tuple[str, str], dict[str, JsonObject]] = defaultdict(dict)
@@ -124,15 +125,16 @@ class Snapshot:
         if kind == "Event":
             self._add_event(obj)
             return
-        self._objects[kind, namespace][meta.key(obj)] = self._objects[kind, ""][meta.key(obj)] = obj
+        key = f"{namespace}/{meta.name(obj)}" if namespace else meta.name(obj)
+        self._objects[kind, namespace][key] = self._objects[kind, ""][key] = obj
         for owner in meta.owner_references(obj):
             self._owned[owner.get("uid", "")].append(obj)
         if kind == "Pod":
             self._on_node[meta.spec(obj).get("nodeName", "")].append(obj)
         if kind in ("Pod", "EndpointSlice"):
-            for key, value in meta.labels(obj).items():
+            for label, value in meta.labels(obj).items():
                 for space in (namespace, ""):
-                    self._labelled[kind, space].setdefault(key, {}).setdefault(value, []).append(obj)
+                    self._labelled[kind, space].setdefault(label, {}).setdefault(value, []).append(obj)
 
     def _add_event(self, event: JsonObject) -> None:
         about = event.get("involvedObject") or {}
