@@ -63,6 +63,8 @@ class TimelineBuilder:
         self._numbers: dict[str, dict[str | bytes, int]] = {"looks": {}, "texts": {}}
         self._packs = 0
         self._display_statuses: dict[TrackedObject, DisplayStatus] = {}
+        self._computed_statuses: dict[tuple[int, int], DisplayStatus] = {}
+        """What `_find_failures` computed for `_add_rows`, by track ID and `id` of an object in the current part."""
         self._pods_on: Counter[int] = Counter()
         self._changes: list[ObjectChange] = []
         self._retained: dict[str, list[JsonObject]] = {"logs": [], "refusals": [], "warnings": [], "exits": []}
@@ -109,8 +111,11 @@ class TimelineBuilder:
         failed: set[TrackedObject] = set()
         for t, line in timed:
             if _may_matter(line) and (track := self._tracks.by_key.get(line["key"])):
-                obj = line.get("object")
-                has_failed = obj is not None and compute_display_status(track, obj, self._tracks)["tone"] == "bad"
+                has_failed = False
+                if (obj := line.get("object")) is not None:
+                    display_status = compute_display_status(track, obj, self._tracks)
+                    self._computed_statuses[track.id, id(obj)] = display_status
+                    has_failed = display_status["tone"] == "bad"
                 if has_failed != (track in failed):
                     failed ^= {track}
                     yield t, track.kind
@@ -203,9 +208,10 @@ class TimelineBuilder:
         self._part["packs"], places = packs.compress_changes(changes)
         for change in changes:
             track = change.track
-            display_status = (
-                {} if change.op == "deleted" else compute_display_status(track, change.body, self._tracks)
-            )
+            display_status: DisplayStatus = {}
+            if change.op != "deleted":
+                computed = self._computed_statuses.get((track.id, id(change.body)))
+                display_status = computed or compute_display_status(track, change.body, self._tracks)
             before, self._display_statuses[track] = self._display_statuses.get(track, {}), display_status
             self._compare(change, before, display_status)
             is_new_state = (
@@ -222,6 +228,7 @@ class TimelineBuilder:
             )
             row = [change.t, track.id, change.op, change.revision, *texts, shown, self._packs + places[track.id]]
             self._part["changes"].append(row)
+        self._computed_statuses.clear()
         self._packs += len(self._part["packs"])
         self._part["restarts"].sort(key=itemgetter("t"))
 

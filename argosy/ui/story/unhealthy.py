@@ -79,8 +79,12 @@ def find_unhealthy_objects(snapshot: why.Snapshot, tracks: ObjectTracker) -> lis
     explanations = why.unwell(snapshot)
     if not explanations:
         return []
+    subjects = [each.subject for each in explanations] + [each.findings[0].subject for each in explanations]
+    names = {subject.partition("/")[2] for subject in subjects}
     named = {
-        (track.namespace, format_object_name(track.body)): track for track in tracks.all if track.body is not None
+        (track.namespace, format_object_name(track.body)): track
+        for track in tracks.all
+        if track.name in names and track.body is not None
     }
     found = []
     for each in explanations:
