@@ -6,7 +6,7 @@ import dataclasses
 import math
 from collections.abc import Mapping, Sequence
 from functools import cache
-from typing import Any, NamedTuple, get_args
+from typing import Any, get_args
 
 import msgspec
 
@@ -14,8 +14,8 @@ from argosy.custom_resources import pydantic_models
 from argosy.custom_resources.markers import Field
 
 
-class Member(NamedTuple):
-    """One field of an instance, under its name in JSON."""
+class Member(msgspec.Struct):
+    """One field of an instance, under its name in JSON. A struct is much faster to create than a named tuple."""
 
     key: str
     value: Any
@@ -24,6 +24,15 @@ class Member(NamedTuple):
     is_assigned: bool = False
     """Whether user code set the field, possibly to its default."""
     list_keys: Sequence[str] = ()
+
+
+class _StructField(msgspec.Struct, frozen=True):
+    name: str
+    key: str
+    default: Any
+    list_keys: Sequence[str]
+    may_stand_for_absent: bool
+    """Whether the default is one that `_stands_for_absent` can accept."""
 
 
 def of(value: Any) -> list[Member] | None:
@@ -42,7 +51,7 @@ def of(value: Any) -> list[Member] | None:
 def key_of(value: Any, name: str) -> str | None:
     """Return the name in JSON of an instance's field, or None if its class has no such field."""
     if isinstance(value, msgspec.Struct):
-        return next((field.encode_name for field, _ in _struct_fields(type(value)) if field.name == name), None)
+        return _keys_by_name(type(value)).get(name)
     if pydantic_models.has_fields(value):
         declared = type(value).model_fields.get(name)
         return None if declared is None else declared.serialization_alias or name
@@ -52,7 +61,7 @@ def key_of(value: Any, name: str) -> str | None:
 def name_of(value: Any, key: str) -> str | None:
     """Return the name in Python of the field that is `key` in JSON, or None if the instance's class has none."""
     if isinstance(value, msgspec.Struct):
-        return next((field.name for field, _ in _struct_fields(type(value)) if field.encode_name == key), None)
+        return _names_by_key(type(value)).get(key)
     names = type(value).model_fields if pydantic_models.has_fields(value) else (key,)
     return next((name for name in names if key_of(value, name) == key), None)
 
@@ -68,17 +77,38 @@ def _of_struct(struct: msgspec.Struct) -> list[Member]:
     assigned = getattr(struct, "_argosy_assigned", ())
     config = struct.__struct_config__
     found = [Member(config.tag_field, config.tag)] if config.tag_field else []
-    for field, list_keys in _struct_fields(type(struct)):
+    for field in _struct_fields(type(struct)):
         value = getattr(struct, field.name)
         is_assigned = field.name in assigned or bool(getattr(value, "_argosy_assigned", ()))
-        is_omitted = value is msgspec.UNSET or _stands_for_absent(value, field.default)
-        found.append(Member(field.encode_name, value, is_omitted, is_assigned, list_keys))
+        is_omitted = value is msgspec.UNSET or (
+            field.may_stand_for_absent and _stands_for_absent(value, field.default)
+        )
+        found.append(Member(field.key, value, is_omitted, is_assigned, field.list_keys))
     return found
 
 
 @cache
-def _struct_fields(cls: type[msgspec.Struct]) -> list[tuple[msgspec.structs.FieldInfo, Sequence[str]]]:
-    return [(field, _list_keys(field.type)) for field in msgspec.structs.fields(cls)]
+def _struct_fields(cls: type[msgspec.Struct]) -> list[_StructField]:
+    return [
+        _StructField(
+            each.name,
+            each.encode_name,
+            each.default,
+            _list_keys(each.type),
+            may_stand_for_absent=_stands_for_absent(each.default, each.default),
+        )
+        for each in msgspec.structs.fields(cls)
+    ]
+
+
+@cache
+def _keys_by_name(cls: type[msgspec.Struct]) -> dict[str, str]:
+    return {field.name: field.key for field in _struct_fields(cls)}
+
+
+@cache
+def _names_by_key(cls: type[msgspec.Struct]) -> dict[str, str]:
+    return {field.key: field.name for field in _struct_fields(cls)}
 
 
 def _list_keys(hint: object) -> Sequence[str]:

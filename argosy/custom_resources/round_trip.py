@@ -11,7 +11,6 @@ from __future__ import annotations
 import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Any, Final
 
 import msgspec
@@ -22,17 +21,20 @@ from argosy.objects.types import JsonObject
 
 _SCALARS: Final = frozenset({str, int, float, bool, type(None), msgspec.UnsetType})
 _ABSENT: Final = msgspec.UNSET
+_NO_NAMES: Final[frozenset[str]] = frozenset()
 
 
-@dataclass(slots=True, eq=False)
-class Origin:
-    """Where one value came from. It is not modified after `remember` has returned."""
+class Origin(msgspec.Struct, eq=False):
+    """Where one value came from. It is not modified after `remember` has returned.
+
+    Every value that is read gets one, and a struct is much faster to create than a dataclass.
+    """
 
     raw: Any = _ABSENT
     """The JSON that was read."""
     view: Any = _ABSENT
     """The JSON of the value that the class made of it."""
-    fields: dict[str, Origin] = field(default_factory=dict)
+    fields: dict[str, Origin] = msgspec.field(default_factory=dict)
     items: Sequence[Origin] = ()
     value: object = None
     """The value itself, if it cannot carry its origin and must be recognized by identity."""
@@ -47,6 +49,9 @@ class Tracked:
     __slots__ = ("_argosy_assigned", "_argosy_origin")
 
 
+_SLOT_SETTERS: Final = {name: vars(Tracked)[name].__set__ for name in Tracked.__slots__}
+
+
 def origin_of(value: object) -> Origin | None:
     """Return the origin that a value carries, or None if user code created the value."""
     return getattr(value, "_argosy_origin", None)
@@ -57,23 +62,28 @@ def remember(value: Any, raw: Any, is_rearranged: bool = False) -> Origin:
 
     `is_rearranged` says that code of an enclosing class ran during decoding, and may have sorted or filtered lists.
     """
-    if type(value) in _SCALARS:
+    cls = type(value)
+    if cls in _SCALARS:
         return Origin(raw, value)
-    if type(value) in (dict, list) and value == raw:
+    if cls in (dict, list) and value == raw:
         return Origin(raw, raw, value=value)
-    if isinstance(value, list | tuple) and isinstance(raw, list):
+    if isinstance(raw, list) and isinstance(value, list | tuple):
         sources = _sources(value, raw) if is_rearranged or len(value) != len(raw) else raw
         items = [remember(item, source, is_rearranged) for item, source in zip(value, sources, strict=True)]
         return Origin(raw, [item.view for item in items], items=items, value=value)
     if not isinstance(raw, dict) or (found := members.of(value)) is None:
         return Origin(raw, to_json(value))
-    is_rearranged = is_rearranged or hasattr(value, "__post_init__") or pydantic_models.is_model(type(value))
-    fields = {each.key: remember(each.value, raw.get(each.key, _ABSENT), is_rearranged) for each in found}
-    origin = Origin(raw, {each.key: fields[each.key].view for each in found if not each.is_omitted}, fields)
+    is_pydantic = pydantic_models.is_model(cls)
+    is_rearranged = is_rearranged or is_pydantic or hasattr(value, "__post_init__")
+    origin = Origin(raw, {})
+    for each in found:
+        inner = origin.fields[each.key] = remember(each.value, raw.get(each.key, _ABSENT), is_rearranged)
+        if not each.is_omitted:
+            origin.view[each.key] = inner.view
     if isinstance(value, Tracked):
         set_slot(value, "_argosy_origin", origin)
-        set_slot(value, "_argosy_assigned", frozenset())
-    elif pydantic_models.is_model(type(value)):
+        set_slot(value, "_argosy_assigned", _NO_NAMES)
+    elif is_pydantic:
         vars(value)["_argosy_origin"] = origin  # pydantic copies and otherwise ignores it, like a cached property.
     else:
         origin.value = value
@@ -95,7 +105,7 @@ def _sources(items: Sequence[Any], raw: list[Any]) -> list[Any]:
 
 def set_slot(model: Tracked, name: str, value: object) -> None:
     """Set one of the slots of `Tracked`, even in a frozen model."""
-    vars(Tracked)[name].__set__(model, value)
+    _SLOT_SETTERS[name](model, value)
 
 
 def to_json(value: object, *, defaults: bool = True, replaces: object = None) -> Any:
@@ -118,8 +128,7 @@ def field_to_json(model: Tracked | JsonObject, name: str, problems: list[str] | 
     return _Writer(defaults=False, is_conversion=False, problems=problems).write(value, place)
 
 
-@dataclass(slots=True)
-class _Writer:
+class _Writer(msgspec.Struct):
     defaults: bool
     is_conversion: bool
     problems: list[str] | None = None
@@ -128,6 +137,8 @@ class _Writer:
         """Return the JSON of `value`, which stands where `place` was read. `keys` identify a list's items."""
         if type(value) in _SCALARS:
             plain = value
+        elif isinstance(value, Tracked) and (found := members.of(value)) is not None:  # The usual case comes first.
+            return self._write_object(value, found, origin_of(value) or place)
         elif isinstance(value, list | tuple):
             return [self.write(*pair) for pair in zip(value, self._match(value, place.items, keys), strict=True)]
         elif isinstance(value, set | frozenset):
@@ -154,9 +165,6 @@ class _Writer:
         is_new = origin_of(value) is None and origin.value is not value
         # A part that a conversion reuses was edited rather than rebuilt.
         writer = _Writer(self.defaults, self.is_conversion and is_new, self.problems)
-        unknown = {}
-        if isinstance(origin.raw, dict) and origin.raw is not origin.view:
-            unknown = {key: raw for key, raw in origin.raw.items() if key not in origin.fields}
         written: JsonObject = {}
         for each in found:
             place = origin.fields.get(each.key, _NEW)
@@ -168,7 +176,11 @@ class _Writer:
             is_default = place.raw is _ABSENT and result == place.view and not each.is_assigned
             if self.defaults or is_new or not is_default:
                 written[each.key] = result
-        return written | {key: msgspec.to_builtins(raw) for key, raw in unknown.items() if key not in written}
+        if isinstance(origin.raw, dict) and origin.raw is not origin.view:
+            for key, raw in origin.raw.items():
+                if key not in origin.fields and key not in written:  # The class lacks this field.
+                    written[key] = msgspec.to_builtins(raw)
+        return written
 
     def _match(self, items: Sequence[Any], old: Sequence[Origin], keys: Sequence[str]) -> list[Origin]:
         """Return the origin of each list item. A new item succeeds a removed one that is equal or has its key."""
