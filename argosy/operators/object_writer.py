@@ -54,7 +54,7 @@ def _is_older(cached: JsonObject, written: JsonObject) -> bool:
     """Compare resourceVersions as numbers (KEP-5504), because a cache may pass versions that no write here saw."""
     old = meta.resource_version(cached)
     new = meta.resource_version(written)
-    return meta.uid(cached) == meta.uid(written) and old.isdecimal() and new.isdecimal() and int(old) < int(new)
+    return old.isdecimal() and new.isdecimal() and int(old) < int(new) and meta.uid(cached) == meta.uid(written)
 
 
 class ObjectWriter:
@@ -75,9 +75,11 @@ class ObjectWriter:
         return self._last_writes.get(key) or self._cached.informer.get(key)
 
     def _note_update(self, old: JsonObject, new: JsonObject) -> None:
+        if not self._last_writes or (key := meta.key(new)) not in self._last_writes:
+            return
         if _is_older(new, old):  # etcd was restored from a backup, which undid the write.
-            self._last_writes.pop(meta.key(new), None)
-        self._drop_outdated_write(meta.key(new))
+            del self._last_writes[key]
+        self._drop_outdated_write(key)
 
     def _drop_outdated_write(self, key: str) -> None:
         last = self._last_writes.get(key)
@@ -96,7 +98,7 @@ class ObjectWriter:
                 wanted.append(add)
             return {} if wanted == list(meta.finalizers(current)) else {"metadata": {"finalizers": wanted}}
 
-        return await self._update(obj, patch_for, max_conflicts=0 if add else MAX_CONFLICTS)
+        return await self._update(meta.key(obj), obj, patch_for, max_conflicts=0 if add else MAX_CONFLICTS)
 
     async def save_status(self, key: str) -> JsonObject | None:
         """Write an object's entry in `unsaved`. Return the object, or None if it is gone.
@@ -115,7 +117,7 @@ class ObjectWriter:
             return {"status": patch} if patch else {}
 
         try:
-            written = await self._update(unsaved.base, patch_for, subresource="status")
+            written = await self._update(key, unsaved.base, patch_for, subresource="status")
         except ApiError as error:
             if error.code == 409:  # The work queue reports every other error.
                 log.warning("cannot save the status, will retry", key=key, error=error.message)
@@ -139,13 +141,13 @@ class ObjectWriter:
 
     async def _update(
         self,
+        key: str,
         obj: JsonObject,
         patch_for: Callable[[JsonObject], JsonObject],
         subresource: str = "",
         max_conflicts: int = MAX_CONFLICTS,
     ) -> JsonObject | None:
         """Send the merge patch that `patch_for` returns. Return the result, or None if the object is gone."""
-        key = meta.key(obj)
         versions = [meta.resource_version(obj)]
         while patch := patch_for(obj):
             body = {**patch, "metadata": {**meta.metadata(patch), "resourceVersion": versions[-1]}}

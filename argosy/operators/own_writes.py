@@ -78,7 +78,7 @@ class OwnWrites:
                 del self._expected[key]
         elif run is not None and len(run.seen) < MAX_CHANGES:
             run.seen.add(change)
-        elif run is not None or change.write not in self._user_writes(key):
+        elif run is not None or key not in self._by_user_code or change.write not in self._user_writes(key):
             self.enqueue(key)
 
     def _user_writes(self, key: str) -> list[write_log.Write]:
@@ -110,7 +110,8 @@ class OwnWrites:
         for change in run.own:
             if change not in run.seen:
                 self._expected[key].append(change)
-        if {change.write for change in run.seen.difference(run.own)}.difference(self._user_writes(key)):
+        others = run.seen.difference(run.own)
+        if others and {change.write for change in others}.difference(self._user_writes(key)):
             self.enqueue(key)
 
     def forget(self, key: str) -> None:
@@ -131,7 +132,8 @@ def progress_between(old: JsonObject, new: JsonObject) -> Progress:
     """Classify the difference between two statuses."""
     if old == new:
         return Progress.NONE
-    before, after = (_TIME.sub(b"", orjson.dumps(each, option=orjson.OPT_SORT_KEYS)) for each in (old, new))
+    before = _TIME.sub(b"", orjson.dumps(old, option=orjson.OPT_SORT_KEYS))
+    after = _TIME.sub(b"", orjson.dumps(new, option=orjson.OPT_SORT_KEYS))
     if before == after:
         return Progress.TIMES
     return Progress.NUMBERS if _NUMBER.sub(b"", before) == _NUMBER.sub(b"", after) else Progress.STATE

@@ -11,8 +11,7 @@ import contextlib
 import enum
 import math
 from collections.abc import Iterable
-from dataclasses import dataclass, field
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, NamedTuple
 
 from argosy import logs
 from argosy.base.errors import describe_error
@@ -38,6 +37,7 @@ PAUSE_S: Final = 0.25
 RESYNC_JITTER: Final = 0.1
 QUIET_CONFLICTS: Final = 8
 """The failures in a row after which a 409 is reported. The work queue takes it for a race, and does not warn."""
+_NO_DEADLINE: Final = contextlib.nullcontext()
 
 
 class Step(enum.Enum):
@@ -47,21 +47,17 @@ class Step(enum.Enum):
     FINALIZE = "finalize"
 
 
-@dataclass(frozen=True)
-class Attempt:
+class Attempt(NamedTuple):
     """One call of `reconcile` or `finalize`."""
 
     step: Step
+    key: str
+    """The object's `namespace/name`."""
     obj: JsonObject
     copy: Any
     """The object that user code gets and changes."""
     initial_status: JsonObject
-    jobs: threads.Jobs = field(default_factory=threads.Jobs)
-
-    @property
-    def key(self) -> str:
-        """The object's `namespace/name`."""
-        return meta.key(self.obj)
+    jobs: threads.Jobs
 
     def has_changed(self, result: status.Salvaged) -> bool:
         """Return whether `result` differs from the status that user code was given."""
@@ -169,6 +165,8 @@ class ReconcileLoop(Controller[Any]):
         if meta.is_deleting(obj):
             live = await self._primary.read(key) if self._finalizers.intersection(meta.finalizers(obj)) else None
             return await self._finalize(live) if live is not None and meta.is_deleting(live) else None
+        if not self._finalizers:
+            return await self._run(Step.RECONCILE, obj)
         declared = self.reconciler_class
         lacks_finalizer = declared.finalizer and declared.finalizer not in meta.finalizers(obj)
         if lacks_finalizer and self._copy_for(Step.RECONCILE, obj) is None:
@@ -214,7 +212,7 @@ class ReconcileLoop(Controller[Any]):
         """Return the object to pass to user code, with any unsaved status, or None if it does not match its class."""
         type_ = self._primary.type
         decode = type_.copy_leniently if step is Step.FINALIZE else type_.copy
-        unsaved = self._objects.unsaved.get(meta.key(obj))
+        unsaved = self._objects.unsaved.get(meta.key(obj)) if self._objects.unsaved else None
         if unsaved is not None and meta.uid(unsaved.base) == meta.uid(obj):
             with contextlib.suppress(ValueError):
                 return decode({**obj, "status": unsaved.on_top_of(obj).status})
@@ -232,7 +230,7 @@ class ReconcileLoop(Controller[Any]):
         if not self._primary.type.is_builtin:  # Some built-in kinds have no status.
             status.prepare(copy)
         before, _ = status.salvage(copy)  # The handler may yet replace a default that JSON cannot hold.
-        attempt = Attempt(step, obj, copy, before)
+        attempt = Attempt(step, meta.key(obj), obj, copy, before, threads.Jobs())
         try:
             again_s = await self._call(attempt)
             result = status.salvage(copy)
@@ -264,14 +262,14 @@ class ReconcileLoop(Controller[Any]):
 
     async def _call(self, attempt: Attempt) -> float | None:
         timeout_s = self.reconciler_class.reconcile_timeout_s
-        deadline = asyncio.timeout(timeout_s)
+        deadline = None if timeout_s is None else asyncio.timeout(timeout_s)
         method = attempt.step.value
         try:
             with attempt.jobs.tracking(), self._own_writes.recording(attempt.key):
-                async with deadline:
+                async with deadline or _NO_DEADLINE:
                     again_s = await self._user_code.call(getattr(self._reconciler, method), attempt.copy)
         except TimeoutError as error:
-            if not deadline.expired():
+            if deadline is None or not deadline.expired():
                 raise
             if attempt.jobs.unfinished:
                 log.warning("timed out, waiting for its thread", controller=self.name, key=attempt.key)
@@ -319,7 +317,7 @@ class ReconcileLoop(Controller[Any]):
         obj = attempt.obj
         status.mark_observed(attempt.copy, result.fields)
         self._keep_status(attempt, result)
-        written = await self._objects.save_status(meta.key(obj)) or obj
+        written = await self._objects.save_status(attempt.key) or obj
         progress = progress_between(meta.status(obj), meta.status(written))
         if progress is not Progress.NONE and not passes_filter(self._primary, obj, written):
             progress = Progress.NONE

@@ -33,8 +33,9 @@ _client: contextvars.ContextVar[Callable[[], Any]] = contextvars.ContextVar("cli
 
 def is_async(function: Callable[..., Any]) -> bool:
     """Return whether a callable is an `async def`, or a decorated one."""
-    candidates = (function, inspect.unwrap(function), type(function).__call__)
-    return any(inspect.iscoroutinefunction(each) for each in candidates)
+    if inspect.iscoroutinefunction(function):
+        return True
+    return any(map(inspect.iscoroutinefunction, (inspect.unwrap(function), type(function).__call__)))
 
 
 async def call(function: Callable[..., Any], *args: Any) -> Any:
