@@ -192,10 +192,16 @@ def _is_reported_under_owner(snapshot: Snapshot, obj: JsonObject) -> bool:
     ref = meta.controller_of(obj)
     if ref is None or object_kind(obj) not in ("Pod", "ReplicaSet", "Job", "ResourceClaim"):
         return False
-    kind = qualified_kind(ref.get("apiVersion", ""), ref.get("kind", ""))
-    owner = snapshot.get(kind, meta.namespace(obj), ref.get("name", "")) if kind in RULES_BY_KIND else None
-    is_owner = owner is not None and meta.uid(owner) == ref.get("uid") and not meta.is_deleting(owner)
-    return is_owner and not (meta.is_deleting(obj) and meta.finalizers(obj))
+    named = (ref.get("apiVersion", ""), ref.get("kind", ""), meta.namespace(obj), ref.get("name", ""))
+    uid = snapshot.cached(("reporting owner", named), lambda: _reporting_owner_uid(snapshot, *named))
+    return uid is not None and uid == ref.get("uid") and not (meta.finalizers(obj) and meta.is_deleting(obj))
+
+
+def _reporting_owner_uid(snapshot: Snapshot, api_version: str, kind: str, namespace: str, name: str) -> str | None:
+    """Return the UID of an owner that exists, has a rule and is not being deleted, or else None."""
+    kind = qualified_kind(api_version, kind)
+    owner = snapshot.get(kind, namespace, name) if kind in RULES_BY_KIND else None
+    return None if owner is None or meta.is_deleting(owner) else meta.uid(owner)
 
 
 def _diagnose(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...] = ()) -> RuleResult:

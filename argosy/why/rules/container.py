@@ -55,10 +55,11 @@ def problem_termination(status: JsonObject, now: float) -> JsonObject | None:
 
     A container in a crash loop may be terminated, waiting or briefly running.
     """
-    termination, running = get_container_state(status, "terminated"), get_container_state(status, "running")
+    termination = get_container_state(status, "terminated")
     before = get_container_state(status, "terminated", "lastState")
-    if termination is not None:
+    if termination is not None or before is None:
         return termination
+    running = get_container_state(status, "running")
     if running is None:
         reason = (get_container_state(status, "waiting") or {}).get("reason")
         return before if reason in ("CrashLoopBackOff", "RunContainerError") else None

@@ -92,8 +92,12 @@ def is_healthy(pod: JsonObject, now: float) -> bool:
         return conditions.is_true(pod, "Ready")
     if meta.status(pod).get("phase") == "Succeeded":
         return not meta.is_deleting(pod)
-    running = (each for each in _statuses(pod) if get_container_state(each, "running") is not None)
-    return is_ready(pod) and not any(problem_termination(each, now) for each in running)
+    if not is_ready(pod):
+        return False
+    for each in _statuses(pod):
+        if get_container_state(each, "running") is not None and problem_termination(each, now):
+            return False
+    return True
 
 
 def diagnose_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
