@@ -7,8 +7,8 @@ TCP connections to a dead endpoint end by themselves. But one begun to an extern
 forwarded untranslated (usually in a loop with the router), and its retransmissions follow that entry and never reach
 the Service.
 
-An address also has no rules for a moment when it gets endpoints, because iptables commits the removal of its REJECT or
-DROP rule before its DNAT rule.
+An address also has no rules for a moment when it gets endpoints, because iptables commits the removal of its REJECT
+or DROP rule before its DNAT rule.
 """
 
 from __future__ import annotations
