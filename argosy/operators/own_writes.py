@@ -78,7 +78,7 @@ class OwnWrites:
                 del self._expected[key]
         elif run is not None and len(run.seen) < MAX_CHANGES:
             run.seen.add(change)
-        elif run is not None or key not in self._by_user_code or change.write not in self._user_writes(key):
+        elif run is not None or change.write not in self._user_writes(key):
             self.enqueue(key)
 
     def _user_writes(self, key: str) -> list[write_log.Write]:

@@ -34,10 +34,6 @@ def passes_filter(cached: Cached, old: JsonObject, new: JsonObject) -> bool:
         return True
 
 
-def _own_key(obj: JsonObject) -> list[str]:
-    return [meta.key(obj)]
-
-
 class Triggers:
     """Queues the keys that each change concerns."""
 
@@ -49,7 +45,7 @@ class Triggers:
 
     def connect(self, reconciler: object) -> None:
         """Register the event handlers. `reconciler` is passed to the `keys` functions."""
-        self._follow(self._primary, _own_key)
+        self._follow(self._primary, lambda obj: [meta.key(obj)])
         for each in self._caches.owned:
             self._follow(each, self._owner_keys)
             each.informer.add_handler(deleted=functools.partial(self._forget_owned, each))
@@ -78,10 +74,8 @@ class Triggers:
 
         def updated(old: JsonObject, new: JsonObject) -> None:
             if passes_filter(cached, old, new):
-                change = Change.between(old, new)
-                # An update cannot change an object's own key.
-                for key in keys_of(new) if keys_of is _own_key else dict.fromkeys((*keys_of(old), *keys_of(new))):
-                    self._own_writes.saw(key, change)
+                for key in dict.fromkeys((*keys_of(old), *keys_of(new))):
+                    self._own_writes.saw(key, Change.between(old, new))
 
         cached.informer.add_handler(added=added, updated=updated, deleted=deleted)
 

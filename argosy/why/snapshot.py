@@ -56,8 +56,7 @@ def qualified_kind(api_version: str, kind: str) -> str:
 
 def object_kind(obj: JsonObject) -> str:
     """Return an object's kind, followed by its API group unless the kind is built in."""
-    api_version, kind = obj.get("apiVersion", ""), str(obj.get("kind", ""))
-    return kind if api_version == "v1" else qualified_kind(str(api_version), kind)  # Most objects are pods.
+    return qualified_kind(str(obj.get("apiVersion", "")), str(obj.get("kind", "")))
 
 
 def to_unix_seconds(timestamp: object) -> float:
@@ -125,7 +124,7 @@ class Snapshot:
         if kind == "Event":
             self._add_event(obj)
             return
-        key = f"{namespace}/{meta.name(obj)}" if namespace else meta.name(obj)
+        key = meta.key(obj)
         self._objects[kind, namespace][key] = self._objects[kind, ""][key] = obj
         for owner in meta.owner_references(obj):
             self._owned[owner.get("uid", "")].append(obj)
