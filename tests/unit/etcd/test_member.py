@@ -135,6 +135,8 @@ async def test_idle_single_member_rarely_ticks_but_responds_promptly() -> None:
     running = loop.create_task(member.run())
     while not (member.is_open and member.raft.is_idle_single_member and member.state_machine.client_urls):
         await asyncio.sleep(0.01)
+    while member._nospace_alarm._may_be_inherited:  # the last write of the member's startup
+        await asyncio.sleep(0.01)
     ticks = 0
     tick = member.raft.tick
 

@@ -6,10 +6,19 @@ import asyncio
 
 import pytest
 
+from argosy.etcd.member import Member
+from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage.wal import WalFailed
+from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
+from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, get, put, start_cluster
+
+
+async def activate_alarm(member: Member, member_id: int) -> None:
+    request = pb.AlarmRequest(action=pb.AlarmRequest.ACTIVATE, memberID=member_id, alarm=pb.NOSPACE)
+    await member.propose(CommandKind.ALARM, request.SerializeToString())
 
 
 @scene(virtual_time)
@@ -62,4 +71,58 @@ async def test_member_stopped_by_a_full_disk_clears_its_alarm_after_restart() ->
     async with asyncio.timeout(30):
         while any(member.state_machine.alarms for member in cluster.members.values()):
             await asyncio.sleep(0.1)
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_member_clears_an_alarm_that_is_committed_only_after_its_restart() -> None:
+    """With the third member down, the alarm is committed only when the restarted member's slow disk has synced it."""
+    cluster, _ = await start_cluster()
+    await asyncio.sleep(5)
+    leader = cluster.members[cluster.leader()]
+    victim, third = (name for name in NAMES if name != cluster.leader())
+    await cluster.kill(third)
+    cluster.disks[victim].full = True
+    await asyncio.wait([cluster.tasks[victim]])
+    with pytest.raises(WalFailed):
+        await cluster.kill(victim)
+    assert not leader.state_machine.alarms
+    cluster.disks[victim].full = False
+    cluster.disk_s = lambda: 0.5
+    cluster.boot(victim)
+    async with asyncio.timeout(30):
+        while not leader.state_machine.alarms:
+            await asyncio.sleep(0.01)
+    async with asyncio.timeout(30):
+        while leader.state_machine.alarms:
+            await asyncio.sleep(0.1)
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_alarm_that_is_committed_after_its_member_s_removal_is_cleared() -> None:
+    cluster = ReconfigurableCluster(1, NAMES)
+    await cluster.wait_for_agreement(3)
+    operator, leader = Operator(cluster, "operator"), cluster.members[cluster.leader()]
+    victim = next(name for name in NAMES if name != cluster.leader())
+    member_id = cluster.members[victim].state_machine.member_id
+    await operator.remove(victim)
+    await activate_alarm(leader, member_id)
+    await asyncio.sleep(2)
+    await operator.step(b"k")
+    assert await operator.read(b"k") == 1
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_alarms_that_a_client_raised_for_present_or_unknown_members_stay() -> None:
+    cluster = ReconfigurableCluster(1, NAMES)
+    await cluster.wait_for_agreement(3)
+    await Operator(cluster, "operator").remove("m3")
+    await asyncio.sleep(2)
+    member_ids = [cluster.members[name].state_machine.member_id for name in ("m1", "m2")] + [7]
+    for member_id in member_ids:
+        await activate_alarm(cluster.members["m1"], member_id)
+    await asyncio.sleep(10)
+    assert list(cluster.members["m1"].state_machine.alarms) == [(one, pb.NOSPACE) for one in member_ids]
     await cluster.close()
