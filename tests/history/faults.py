@@ -26,6 +26,8 @@ from tests.history.group import CLIENT_PORT, LOST_DISK_EXIT_CODE, Group, Member
 MAX_FAULT_DURATION_S = 2.0
 """How long a fault lasts at most, once its effect has been observed."""
 WAIT_TIMEOUT_S = 20.0
+ALARM_CLEAR_TIMEOUT_S = 60.0
+"""Long enough for the member to restart or be replaced on a busy machine."""
 MAX_POWER_CUT_ATTEMPTS = 3
 """Several attempts are allowed because a busy machine may have no unsynced data to lose."""
 SYNC_DELAY_S = 0.05
@@ -155,7 +157,10 @@ class FaultInjector:
         with self._controlled(member.name, FaultSettings(disk_full=True)):
             is_seen = await self._wait_until(lambda: self._is_alarmed(ended=member.exit_codes[ended:]))
             await self._hold_fault()
-        return is_seen and await self._wait_until(self._is_calm)
+        # This is not retried, because another attempt could restart the member and so hide a stuck alarm.
+        is_calm = await self._wait_until(self._is_calm, ALARM_CLEAR_TIMEOUT_S)
+        assert is_calm, f"an alarm stayed active although the disk of {member.name} has space again"
+        return is_seen
 
     async def _is_alarmed(self, ended: list[int] | tuple[()] = ()) -> bool:
         request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
@@ -166,9 +171,9 @@ class FaultInjector:
     async def _is_calm(self) -> bool:
         return not await self._is_alarmed()
 
-    async def _wait_until(self, check: Callable[[], Awaitable[bool]]) -> bool:
+    async def _wait_until(self, check: Callable[[], Awaitable[bool]], timeout_s: float = WAIT_TIMEOUT_S) -> bool:
         """Poll `check`, retrying on errors, and return whether it became true in time."""
-        deadline_s = time.monotonic() + WAIT_TIMEOUT_S
+        deadline_s = time.monotonic() + timeout_s
         while time.monotonic() < deadline_s:
             with contextlib.suppress(RpcError, HttpError):
                 if await check():
