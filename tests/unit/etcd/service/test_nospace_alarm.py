@@ -21,6 +21,13 @@ async def activate_alarm(member: Member, member_id: int) -> None:
     await member.propose(CommandKind.ALARM, request.SerializeToString())
 
 
+async def wait_for_startup_writes(cluster: Cluster) -> None:
+    async with asyncio.timeout(30):
+        while any(member._nospace_alarm._may_be_inherited for member in cluster.members.values()):
+            await asyncio.sleep(0.1)
+        await cluster.wait_for_convergence()
+
+
 @scene(virtual_time)
 async def test_a_full_disk_raises_the_alarm_and_space_clears_it() -> None:
     cluster, client = await start_cluster()
@@ -78,7 +85,7 @@ async def test_member_stopped_by_a_full_disk_clears_its_alarm_after_restart() ->
 async def test_member_clears_an_alarm_that_is_committed_only_after_its_restart() -> None:
     """With the third member down, the alarm is committed only when the restarted member's slow disk has synced it."""
     cluster, _ = await start_cluster()
-    await asyncio.sleep(5)
+    await wait_for_startup_writes(cluster)
     leader = cluster.members[cluster.leader()]
     victim, third = (name for name in NAMES if name != cluster.leader())
     await cluster.kill(third)
@@ -108,7 +115,10 @@ async def test_alarm_that_is_committed_after_its_member_s_removal_is_cleared() -
     member_id = cluster.members[victim].state_machine.member_id
     await operator.remove(victim)
     await activate_alarm(leader, member_id)
-    await asyncio.sleep(2)
+    async with asyncio.timeout(2):
+        while leader.state_machine.alarms:
+            await asyncio.sleep(0.1)
+        await cluster.wait_for_agreement(2)
     await operator.step(b"k")
     assert await operator.read(b"k") == 1
     await cluster.close()
@@ -118,8 +128,8 @@ async def test_alarm_that_is_committed_after_its_member_s_removal_is_cleared() -
 async def test_alarms_that_a_client_raised_for_present_or_unknown_members_stay() -> None:
     cluster = ReconfigurableCluster(1, NAMES)
     await cluster.wait_for_agreement(3)
+    await wait_for_startup_writes(cluster)
     await Operator(cluster, "operator").remove("m3")
-    await asyncio.sleep(2)
     member_ids = [cluster.members[name].state_machine.member_id for name in ("m1", "m2")] + [7]
     for member_id in member_ids:
         await activate_alarm(cluster.members["m1"], member_id)
