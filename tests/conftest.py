@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import timeouts
 from tests.cpu_time import CpuReport
 from tests.selection import Selection
 from tests.soak import SOAKING
@@ -37,6 +38,7 @@ class FailureLog:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(timeouts)
     if path := config.getoption("--failures"):
         config.pluginmanager.register(FailureLog(path))
     config.pluginmanager.register(Selection(config.getoption("--shard"), is_soaking=SOAKING))
