@@ -132,6 +132,10 @@ class Vm:
         """Whether the guest's kernel has crashed."""
         return b"Kernel panic" in self._console.read_bytes()
 
+    def _assert_running(self) -> None:
+        assert self.pid, "QEMU has exited"
+        assert not self.has_panicked, f"the VM's kernel panicked; see console.log in {RESULTS}"
+
     def refresh(self) -> None:
         """Replace Argosy's code in the running VM with the working tree's."""
         root = image.install_argosy()
@@ -180,6 +184,7 @@ class Vm:
         results: list[subprocess.CompletedProcess[bytes]] = []
 
         def succeeds() -> bool:
+            self._assert_running()
             results[:] = [self.attempt(f"set -e -o pipefail\n{script}")]
             return results[0].returncode == 0
 
@@ -193,7 +198,7 @@ class Vm:
 
     def _boot_id(self) -> str:
         """Return the ID of the current boot, or "" while SSH does not answer."""
-        assert self.pid, "QEMU has exited"
+        self._assert_running()
         return self.attempt("cat /proc/sys/kernel/random/boot_id").stdout.decode()
 
     def _wait_for_boot(self, previous: str) -> None:
