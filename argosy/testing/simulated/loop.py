@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
+import gc
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -47,6 +48,15 @@ class GuardedLoop(VirtualLoop):
         with time_machine.travel(self.clock.now(), tick=False) as self._traveller, self._replacing_blocking_calls():
             self.run_until_complete(until)
 
+    def find_failed_futures(self) -> list[asyncio.Future[Any]]:
+        """Return this loop's tasks and futures whose exception nothing has retrieved.
+
+        asyncio reports one only when it is freed, which a reference or a cycle prevents. It keeps no list of them.
+        """
+        # Unlike isinstance, this runs no code of lazy proxies and mocks.
+        futures = (each for each in gc.get_objects() if issubclass(type(each), asyncio.Future))
+        return [future for future in futures if has_unretrieved_exception(future) and future.get_loop() is self]
+
     def refuse(self, action: str) -> NoReturn:
         """Raise SimulationFailed for something that cannot happen on virtual time."""
         error = SimulationFailed(
@@ -81,6 +91,11 @@ class GuardedLoop(VirtualLoop):
             for (owner, name), replacement in replacements.items():
                 stack.enter_context(mock.patch.object(owner, name, _on_loop(replacement, getattr(owner, name))))
             yield
+
+
+def has_unretrieved_exception(future: asyncio.Future[Any]) -> bool:
+    """Return whether a future has failed without anything awaiting it or reading its exception."""
+    return future._log_traceback  # The public methods would count as retrieving it.
 
 
 def _on_loop(replacement: Callable[..., object], original: Callable[..., object]) -> Callable[..., object]:

@@ -26,8 +26,6 @@ FIXTURE: Final = "simulated_cluster"
 MARKER: Final = "simulated"
 MARKER_DEFAULTS: Final = {"seeds": 1, "nodes": 3}
 MAX_COUNT: Final = 10_000
-SETTLE_S: Final = 5.0
-"""How long the cluster runs after a test's last line, so that an exception which that line causes is not missed."""
 _CLUSTER_KEY: Final = pytest.StashKey[SimulatedCluster]()
 
 
@@ -90,7 +88,7 @@ class SimulationPlugin:
         yield
         # A failure that is already known was raised in the test, which expected it.
         if (cluster := item.stash.get(_CLUSTER_KEY, None)) and not cluster.has_failed:
-            cluster.advance(SETTLE_S)
+            cluster._simulation.settle()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:

@@ -21,7 +21,7 @@ from argosy.simulation.core.settings import ClusterSettings, Hooks, PodBehavior,
 from argosy.simulation.scenario import NodeGroup
 from argosy.tasks import background
 from argosy.testing.failures import SimulationFailed
-from argosy.testing.simulated.loop import GuardedLoop
+from argosy.testing.simulated.loop import GuardedLoop, has_unretrieved_exception
 from argosy.testing.simulated.webhooks import InProcessWebhooks
 
 T = TypeVar("T")
@@ -33,6 +33,10 @@ JOB_RUN_TIME_S: Final = 10.0
 SYNC_POLL_S: Final = 0.5
 SYNC_POLLS: Final = 20
 MAX_CANCELLATIONS: Final = 5
+SETTLE_S: Final = 5.0
+"""How long the cluster runs after a test's last line, so that an exception which that line causes is not missed."""
+RETRIEVAL_S: Final = 60.0
+"""How much longer an operator then gets to await a task that has failed."""
 __tracebackhide__ = True
 
 
@@ -79,6 +83,20 @@ class Simulation:
         if self.failure is not None:
             raise self.failure
         return task.result()
+
+    def settle(self) -> None:
+        """Run on after a test's last line. Raises SimulationFailed for an exception that nothing has handled."""
+        self.run(lambda: asyncio.sleep(SETTLE_S))
+        if failed := self.loop.find_failed_futures():
+            self.run(lambda: asyncio.sleep(RETRIEVAL_S))
+        for future in filter(has_unretrieved_exception, failed):
+            error = future.exception()
+            if not isinstance(error, (asyncio.CancelledError, *self.expected_errors)):
+                self.failure = SimulationFailed(
+                    f"a task or future failed with {error!r}, and nothing awaited it. Handle that exception in the "
+                    "operator, or list it in expected_errors"
+                )
+                raise self.failure from error
 
     def close(self) -> None:
         """Stop the cluster and save its recording. Errors are dropped, because the test's result is already known."""

@@ -44,6 +44,46 @@ def test_ends_at_once(simulated_cluster):
     simulated_cluster.run_operator(Crashing)
     simulated_cluster.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "token"}})
 """
+KEEPING = """
+import asyncio
+from argosy import Reconciler
+
+async def fail():
+    raise KeyError("spec")
+
+def failed_future():
+    future = asyncio.get_running_loop().create_future()
+    future.set_exception(KeyError("spec"))
+    return future
+
+async def fail_in_a_reference_cycle():
+    task = asyncio.current_task()
+    await fail()
+
+def drop_a_task():
+    asyncio.create_task(fail_in_a_reference_cycle())
+
+async def handle_later():
+    task = asyncio.create_task(fail())
+    await asyncio.sleep(30)
+    await asyncio.gather(task, return_exceptions=True)
+
+def cancelled_gather():
+    future = asyncio.gather(asyncio.sleep(1))
+    future.cancel()
+    return future
+
+class Keeping(Reconciler):
+    resource = "secrets"
+
+    async def reconcile(self, obj):
+        self.kept = {kept}
+
+def test_keeps(simulated_cluster):
+    simulated_cluster.run_operator(Keeping, expected_errors=[{expected}])
+    simulated_cluster.apply({{"apiVersion": "v1", "kind": "Secret", "metadata": {{"name": "token"}}}})
+"""
+SOAK = pytest.mark.soak
 
 
 def run(pytester: pytest.Pytester, *arguments: str) -> pytest.RunResult:
@@ -73,7 +113,7 @@ def test_some_seeds_find_a_race_and_the_printed_command_replays_it(pytester: pyt
     assert f"Open the recording in a browser: {recording}" in replay.stdout.str()
 
 
-@pytest.mark.soak
+@SOAK
 def test_an_exception_that_the_last_line_causes_fails_the_test(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_crashing=CRASHING)
     result = run(pytester, "--show-capture=no")
@@ -81,7 +121,38 @@ def test_an_exception_that_the_last_line_causes_fails_the_test(pytester: pytest.
     result.stdout.fnmatch_lines(['>*obj[[]"spec"]', "E*KeyError: 'spec'", "*pytest*--argosy-seed=1"])
 
 
-@pytest.mark.soak
+@pytest.mark.parametrize(
+    "kept",
+    [
+        "asyncio.create_task(fail())",
+        pytest.param("asyncio.gather(fail())", marks=SOAK),
+        pytest.param("failed_future()", marks=SOAK),
+        pytest.param("drop_a_task()", marks=SOAK),
+    ],
+)
+def test_an_exception_that_nothing_retrieves_fails_the_test(pytester: pytest.Pytester, kept: str) -> None:
+    pytester.makepyfile(test_keeping=KEEPING.format(kept=kept, expected="ValueError"))
+    result = run(pytester, "--show-capture=no")
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*KeyError: 'spec'", "E*SimulationFailed: *expected_errors*", "*--argosy-seed=1"])
+
+
+@pytest.mark.parametrize(
+    ("kept", "expected"),
+    [
+        ("asyncio.create_task(handle_later())", ""),
+        pytest.param("asyncio.create_task(fail())", "KeyError", marks=SOAK),
+        pytest.param("cancelled_gather()", "", marks=SOAK),
+    ],
+)
+def test_a_kept_task_may_be_handled_later_expected_or_cancelled(
+    pytester: pytest.Pytester, kept: str, expected: str
+) -> None:
+    pytester.makepyfile(test_keeping=KEEPING.format(kept=kept, expected=expected))
+    run(pytester).assert_outcomes(passed=1)
+
+
+@SOAK
 def test_options_override_the_marker_and_mistakes_are_named(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_racy=RACY)
     assert re.findall(r"seed\d+", run(pytester, "--co", "--argosy-seeds=2").stdout.str()) == ["seed1", "seed2"]
