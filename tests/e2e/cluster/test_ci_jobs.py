@@ -116,8 +116,10 @@ def test_docker_describes_the_network_and_connects_a_container(job: Job) -> None
         (job.workspace / "container.json").write_text(json.dumps([container]))
         run_script(job, script)
     assert run_script(job, f"tools/docker exec {NODE} getent -s files hosts registry.local").split()[0] == address
-    lookup = "--image busybox:1.35 --restart Never --rm --attach -- nslookup registry.local."
-    found = run_script(job, f"kubectl run lookup {lookup}")
+    # `kubectl run --attach` misses what the container prints before it attaches (kubernetes/kubernetes#27264).
+    run_script(job, "kubectl run lookup --image busybox:1.35 --restart Never -- nslookup registry.local.")
+    run_script(job, "kubectl wait pod/lookup --for=jsonpath={.status.phase}=Succeeded --timeout=90s")
+    found = run_script(job, "kubectl logs lookup && kubectl delete pod lookup")
     assert f"Address: {address}" in found and "NXDOMAIN" not in found
     node, network = json.loads(run_script(job, f"tools/docker inspect {NODE} kind 2>/dev/null"))
     node_ip = run_script(job, "kubectl get nodes -o jsonpath={.items[0].status.addresses[0].address}")
