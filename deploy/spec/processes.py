@@ -46,6 +46,8 @@ HTTPS_PORT: Final = 443
 """The ingress's HTTPS port."""
 REGISTRY_PROCESS_NAME: Final = "local-registry"
 REGISTRY_PROGRAM: Final = "docker-registry"
+DNS_LAMEDUCK_S: Final = 5.0
+"""How long DNS keeps serving while nodes stop using its endpoint. It is the `lameduck` of kubeadm's Corefile."""
 
 
 @dataclass(frozen=True)
@@ -76,6 +78,8 @@ class ProcessSpec:
     """The startup stage. Stage 0 starts first because the others wait for it."""
     stop_order: int = 0
     """The shutdown order, lowest first. Nodes have 1 (`argosy.deploy.supervisor`)."""
+    stop_delay_s: float = 0.0
+    """How long it keeps running after its turn to stop has come, unless the cluster is being deleted."""
     rotates_own_log: bool = True
     """Whether it rotates its own log. Otherwise the supervisor does."""
     probe: TlsProbe | None = None
@@ -468,7 +472,8 @@ def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsLoc
         *_client(layout, config, topology, topology.control_planes[0], name, "dns"),
     )
     # DNS outlives the API server, whose closed port tells the other control planes to withdraw this endpoint.
-    return ProcessSpec(name, "dns", arguments, namespace=item.namespace, stop_order=3)
+    delay_s = 0.0 if config.endpoint is None else DNS_LAMEDUCK_S
+    return ProcessSpec(name, "dns", arguments, namespace=item.namespace, stop_order=3, stop_delay_s=delay_s)
 
 
 def _failover(layout: Layout, config: ClusterConfig, topology: Topology) -> ProcessSpec:

@@ -270,6 +270,8 @@ class Supervisor:
             unwanted = [name for name in self.units if name not in nodes and name not in self.process_specs]
             # A process can release its Lease only while its API server runs.
             for name in sorted(unwanted, key=lambda name: self.units[name].stop_order):
+                if name in before and before[name].stop_delay_s:
+                    await asyncio.sleep(before[name].stop_delay_s)
                 await self._remove(name)
                 if name in before and before[name].kind == "etcd":
                     await asyncio.to_thread(self.network.remove_member, name)
@@ -473,10 +475,16 @@ class Supervisor:
         for unit in self.units.values():
             groups.setdefault(max(least, unit.stop_order), []).append(unit)
         for _, group in sorted(groups.items()):
-            await asyncio.gather(*(unit.stop(*self._stop_signal_and_grace(unit.name)) for unit in group))
+            await asyncio.gather(*map(self._stop_unit, group))
         self.sockets.close_all()
         await asyncio.to_thread(self._clear_all)
         log.info("stopped")
+
+    async def _stop_unit(self, unit: Unit) -> None:
+        spec = self.process_specs.get(unit.name)
+        if spec is not None and spec.stop_delay_s and not self._removing:
+            await asyncio.sleep(spec.stop_delay_s)
+        await unit.stop(*self._stop_signal_and_grace(unit.name))
 
     def _stop_signal_and_grace(self, name: str) -> tuple[signal.Signals, float]:
         """Return the signal that stops the named process or node, and the seconds to wait before sending SIGKILL.

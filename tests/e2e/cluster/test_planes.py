@@ -8,6 +8,7 @@ import socket
 import ssl
 from collections.abc import Iterator
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -31,6 +32,8 @@ from tests.stored.write import ENCRYPTION_CONFIG
 
 MAX_WRITE_GAP_S = 20.0
 """Failover usually takes two or three seconds; the margin is for a busy machine."""
+MIN_DNS_LAMEDUCK = timedelta(seconds=4)
+"""How long DNS must outlive the API server: a failover, and then the nodes' rule updates."""
 
 
 @dataclass
@@ -72,10 +75,14 @@ def control_plane_states(plane: Machine) -> dict[str, str]:
     return {item["address"]: item["state"] for item in report["control_planes"]}
 
 
-def stopped_processes(plane: Machine) -> dict[str, int]:
-    """Return where the supervisor's log last reports the end of each process."""
+def assert_stopped_in_order(plane: Machine) -> None:
+    """Check when the supervisor's log last reports the end of each process."""
     log = Path(plane.layout.log_dir, "supervisor.log").read_text()
-    return {found[1]: found.start() for found in re.finditer(r"ended process=(\S+)", log)}
+    lines = re.findall(r"^(\S+ \S+) .* ended process=(\S+)", log, re.MULTILINE)
+    ended = {name: datetime.fromisoformat(at) for at, name in lines}
+    for holder in ("failover-1", "controllers-1", "scheduler-1"):
+        assert ended[holder] < ended["apiserver-1"], "releasing a Lease needs the API server"
+    assert ended["dns-1"] - ended["apiserver-1"] > MIN_DNS_LAMEDUCK, "nodes may still send queries here"
 
 
 def ready_dns_servers(cluster: Cluster) -> tuple[int, int]:
@@ -179,6 +186,7 @@ def test_rolling_restart_of_control_planes_loses_nothing(site: HighAvailabilityS
     with load.running():
         for item in site.planes:
             item.argosy("stop")
+            assert_stopped_in_order(item)
             load.wait_for_more_writes()
             item.argosy("start")
     load.assert_nothing_lost()
@@ -239,9 +247,7 @@ def test_control_planes_leave_one_by_one(site: HighAvailabilitySite) -> None:
     with load.running():
         for item in site.planes_except(last):
             assert "continue without this one" in item.argosy("down")
-            order = stopped_processes(item)
-            for holder in ("failover-1", "controllers-1", "scheduler-1"):
-                assert order[holder] < order["apiserver-1"] < order["dns-1"], "releasing a Lease needs the API server"
+            assert_stopped_in_order(item)
             staying.remove(item)
             wait_for_endpoints(staying)
             assert VIRTUAL_IP not in item.run("ip", "addr").stdout

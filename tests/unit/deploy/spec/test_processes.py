@@ -208,6 +208,12 @@ def test_the_store_stops_last_of_the_control_plane() -> None:
     assert order["apiserver"] < order["dns"], "DNS must answer until its endpoint is withdrawn"
 
 
+def test_only_dns_behind_a_shared_address_delays_its_stop() -> None:
+    assert not any(item.stop_delay_s for item in control_plane(CLUSTER))
+    shared = replace(CLUSTER, endpoint=ControlPlaneEndpoint("10.9.0.100", 6443))
+    assert {item.kind: item.stop_delay_s for item in control_plane(shared) if item.stop_delay_s} == {"dns": 5.0}
+
+
 def test_cli_dials_every_api_server_socket(monkeypatch: pytest.MonkeyPatch) -> None:
     dialled: list[str] = []
 
