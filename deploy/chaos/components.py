@@ -5,7 +5,6 @@ It reads files on disk and never queries the supervisor, which may itself be pau
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -83,7 +82,7 @@ class LocalCluster:
         # Processes and links outlive a supervisor that was killed.
         if not (
             supervisor_pid(self.layout)
-            or any(_read_child_pid(self.layout, component) for component in self.components)
+            or children.read_recorded_pids(self.layout.children_file)
             or os.path.exists(self.layout.netns_path("lan"))
         ):
             raise FaultError(
@@ -144,7 +143,7 @@ class LocalCluster:
             inner = {item["name"]: item["pid"] for item in read_service_statuses(f"/proc/{init_pid}/root")}
             pid = map_to_host_pids(init_pid).get(inner.get(found.name.partition("/")[2], 0), 0)
         else:
-            pid = _read_child_pid(self.layout, found.name)
+            pid = children.read_recorded_children(self.layout.children_file).get(found.name, 0)
         ticks = children.read_start_ticks(pid) if pid else 0
         if not ticks:
             raise FaultError(f"{found.name} is not running")
@@ -210,13 +209,3 @@ def supervisor_pid(layout: Layout) -> int:
     except (OSError, ValueError):
         return 0
     return pid if processes.is_supervisor(children.read_command_line(pid), layout.name) else 0
-
-
-def _read_child_pid(layout: Layout, name: str) -> int:
-    try:
-        with open(layout.children_file, encoding="utf-8") as file:
-            item = json.load(file)[name]
-        pid, ticks = int(item["pid"]), int(item["ticks"])
-    except (OSError, ValueError, KeyError, TypeError):
-        return 0
-    return pid if children.is_still_running(pid, ticks) else 0

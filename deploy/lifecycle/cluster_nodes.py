@@ -5,12 +5,12 @@ Each operation changes the configuration, which the supervisor then reconciles.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
 from argosy.deploy.lifecycle.launch import LaunchError, apply_config, format_log_tail
+from argosy.deploy.linux import children
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, require_config
 from argosy.deploy.spec.layout import Layout
@@ -89,12 +89,8 @@ def node_pids(layout: Layout) -> dict[str, int]:
 
 
 def running_pids(layout: Layout) -> dict[str, int]:
-    """Return the PID of each supervised process and node by name, as the cluster's supervisor last recorded them."""
-    try:
-        with open(layout.children_file, encoding="utf-8") as file:
-            return {name: int(child["pid"]) for name, child in json.load(file).items()}
-    except (OSError, ValueError):
-        return {}
+    """Return the PID of each supervised process and node that is running, by name."""
+    return children.read_recorded_children(layout.children_file)
 
 
 def runtime_socket(pid: int) -> str:

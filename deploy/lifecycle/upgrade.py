@@ -8,7 +8,6 @@ permissions have changed. Containers keep running.
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import signal
 
@@ -43,14 +42,9 @@ def kill_legacy_supervisor(layout: Layout) -> bool:
 
 def _restart_kubelets(layout: Layout) -> None:
     """Terminate the nodes' kubelets and proxies, which each node's PID 1 then restarts."""
-    try:
-        with open(layout.children_file, encoding="utf-8") as file:
-            notes = json.load(file)
-    except (FileNotFoundError, ValueError):
-        return
-    for item in notes.values():
-        outer = map_to_host_pids(int(item["pid"]))
-        for service in read_service_statuses(f"/proc/{item['pid']}/root"):
+    for pid in children.read_recorded_pids(layout.children_file):
+        outer = map_to_host_pids(pid)
+        for service in read_service_statuses(f"/proc/{pid}/root"):
             if service["name"] in FAULT_CONTROLLED_SERVICES and service["pid"] in outer:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(outer[service["pid"]], signal.SIGTERM)

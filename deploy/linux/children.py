@@ -95,14 +95,19 @@ def is_stopped(pid: int) -> bool:
         return False
 
 
-def read_recorded_pids(path: str) -> set[int]:
-    """Return the processes in a supervisor's list of children that are still running."""
+def read_recorded_children(path: str) -> dict[str, int]:
+    """Return the PID of each process in a supervisor's list of children that is still running, by name."""
     try:
         with open(path, encoding="utf-8") as file:
             read = json.load(file)
-        return {int(item["pid"]) for item in read.values() if is_still_running(item["pid"], item["ticks"])}
+        return {name: int(item["pid"]) for name, item in read.items() if is_still_running(item["pid"], item["ticks"])}
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
-        return set()
+        return {}
+
+
+def read_recorded_pids(path: str) -> set[int]:
+    """Return the processes in a supervisor's list of children that are still running."""
+    return set(read_recorded_children(path).values())
 
 
 def read_parent_pid(pid: int) -> int:

@@ -1,10 +1,10 @@
-"""Tests for records of a child that had already exited when its start time was read, which is then 0."""
+"""Tests for records of children that have exited. The start time is 0 if one had exited before it was read."""
 
 import json
 import os
 import subprocess
 
-from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.lifecycle import cleanup, cluster_nodes
 from argosy.deploy.linux import children
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import adoption
@@ -26,3 +26,12 @@ def test_removal_does_not_wait_for_a_child_that_exited_at_once(layout: Layout) -
 def test_a_process_that_reuses_its_pid_is_not_adopted(layout: Layout) -> None:
     record_child(layout, os.getpid(), 0)
     assert adoption.find_adoptable_children(layout) == {}
+
+
+def test_a_process_that_reuses_its_pid_is_not_taken_for_a_node(layout: Layout) -> None:
+    """Commands write into the root directory of the processes that `running_pids` returns."""
+    ticks = children.read_start_ticks(os.getpid())
+    record_child(layout, os.getpid(), ticks)
+    assert cluster_nodes.running_pids(layout) == {"dns-1": os.getpid()}
+    record_child(layout, os.getpid(), ticks - 1)
+    assert cluster_nodes.running_pids(layout) == {}
