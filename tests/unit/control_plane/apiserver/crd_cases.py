@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 import copy
+
+from tests.waiting import wait_until
 
 GROUP = "stable.example.com"
 
@@ -101,14 +102,6 @@ def cron_tab_client(api, version_="v1"):
 
 def condition(obj, kind):
     return next((c for c in (obj.get("status") or {}).get("conditions") or () if c["type"] == kind), {})
-
-
-async def wait_until(check, seconds=10.0):
-    """Poll `await check()` until it returns a true value, and return that value."""
-    async with asyncio.timeout(seconds):
-        while not (found := await check()):
-            await asyncio.sleep(0.01)
-        return found
 
 
 async def establish_crd(api, crd):

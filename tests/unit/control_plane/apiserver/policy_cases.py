@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.objects.errors import ApiError
-from tests.unit.control_plane.apiserver.crd_cases import wait_until
+from tests.waiting import wait_until
 
 GROUP = "admissionregistration.k8s.io"
 RULE = {"operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}

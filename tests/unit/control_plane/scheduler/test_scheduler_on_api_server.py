@@ -1,9 +1,7 @@
 """Tests for the scheduler against a real API server: RBAC, bindings, conditions, Events and its Lease."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any
 
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
@@ -12,18 +10,9 @@ from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
 from tests.unit.control_plane.apiserver.conftest import RunningApiServer, run_api_server
 from tests.unit.control_plane.scheduler.world import node, pod
+from tests.waiting import wait_until
 
 TIMEOUT_S = 20.0
-
-
-async def wait_until(check: Callable[[], Awaitable[Any]]) -> Any:
-    """Poll `check` until it returns a true value, and return that value."""
-    async with asyncio.timeout(TIMEOUT_S):
-        while True:
-            found = await check()
-            if found:
-                return found
-            await asyncio.sleep(0.02)
 
 
 def without_uid(obj: JsonObject) -> JsonObject:
@@ -44,7 +33,7 @@ async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> N
         async def bound(name: str) -> str:
             return str((await api.pods.get(name, namespace="default"))["spec"].get("nodeName", ""))
 
-        assert await wait_until(lambda: bound("fits")) == "small"
+        assert await wait_until(lambda: bound("fits"), TIMEOUT_S) == "small"
         found = await api.pods.get("fits", namespace="default")
         assert conditions.is_true(found, "PodScheduled")
 
@@ -53,13 +42,13 @@ async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> N
         async def told() -> JsonObject | None:
             return conditions.get(await api.pods.get("large", namespace="default"), "PodScheduled")
 
-        condition = await wait_until(told)
+        condition = await wait_until(told, TIMEOUT_S)
         assert (condition["status"], condition["reason"]) == ("False", "Unschedulable")
         assert condition["observedGeneration"] == 1
         assert condition["message"].startswith("0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes")
         await nodes.create(without_uid(node("big", cpu="4")))
         await _status(api, "big", "4")
-        assert await wait_until(lambda: bound("large")) == "big"
+        assert await wait_until(lambda: bound("large"), TIMEOUT_S) == "big"
 
         events = api.client().resource("", "v1", "events")
 
@@ -69,7 +58,7 @@ async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> N
 
         # The large pod may fail once more, between the big node's creation and its first status.
         reasons = ["FailedScheduling", "Scheduled", "Scheduled"]
-        assert await wait_until(said) in (reasons, ["FailedScheduling", *reasons])
+        assert await wait_until(said, TIMEOUT_S) in (reasons, ["FailedScheduling", *reasons])
         lease = (
             await api.client()
             .resource("coordination.k8s.io", "v1", "leases")
@@ -118,14 +107,14 @@ async def test_preemption_works_against_a_real_api_server(*, tmp_path: Path) -> 
             found = await api.pods.get("low", namespace="default")
             return found["spec"].get("nodeName") == "only"
 
-        await wait_until(low_bound)
+        await wait_until(low_bound, TIMEOUT_S)
         await api.pods.create(without_uid(pod("high", "1", priorityClassName="high")), namespace="default")
 
         async def low_leaves() -> JsonObject | None:
             found = await api.pods.get("low", namespace="default")
             return found if meta.is_deleting(found) else None
 
-        leaving = await wait_until(low_leaves)
+        leaving = await wait_until(low_leaves, TIMEOUT_S)
         assert conditions.is_true(leaving, "DisruptionTarget")
         assert conditions.is_true(leaving, "PodScheduled")
         await api.pods.delete("low", namespace="default", grace_period_s=0)
@@ -134,7 +123,7 @@ async def test_preemption_works_against_a_real_api_server(*, tmp_path: Path) -> 
             found = await api.pods.get("high", namespace="default")
             return found if found["spec"].get("nodeName") else None
 
-        placed = await wait_until(high_bound)
+        placed = await wait_until(high_bound, TIMEOUT_S)
         assert meta.spec(placed)["priority"] == 9
         scheduler.cancel()
         await asyncio.gather(scheduler, return_exceptions=True)

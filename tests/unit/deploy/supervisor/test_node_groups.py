@@ -35,6 +35,7 @@ from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, RpcError
 from tests.scene import scene
+from tests.waiting import wait_until
 
 SMALL = NodeGroupConfig("small", 1, 3, 2, 1 << 30, ("pool=small",), ("dedicated=x:NoSchedule",))
 
@@ -119,12 +120,6 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeGroupH
     yield NodeGroupHarness(layout, monkeypatch)
 
 
-async def until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(10):
-        while not condition():
-            await asyncio.sleep(0.01)
-
-
 @scene("site.run")
 async def test_node_group_scales_up_and_down_over_grpc(
     provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness
@@ -147,7 +142,7 @@ async def test_node_group_scales_up_and_down_over_grpc(
     assert [item.state for item in offer.instances["small"]] == [InstanceState.RUNNING, InstanceState.RUNNING]
 
     await provider.delete_nodes("small", [made[0].name])
-    await until(lambda: len(site.nodes()) == 2)
+    await wait_until(lambda: len(site.nodes()) == 2)
     assert site.deleted == [made[0].name]
     assert (await read_provider_snapshot(provider)).groups["small"].target_size == 1
 
@@ -185,7 +180,7 @@ async def test_node_that_fails_to_start_is_reported_and_can_be_deleted(
     assert found.error_class is InstanceErrorClass.OTHER
     assert (found.error_code, found.error_message) == ("NotStarted", "not started: no memory")
     await provider.delete_nodes("small", [name])
-    await until(lambda: len(site.nodes()) == 1)
+    await wait_until(lambda: len(site.nodes()) == 1)
 
 
 @scene("site.run")
@@ -198,7 +193,7 @@ async def test_interrupted_node_removal_is_resumed(
     (found,) = await provider.list_instances("small")
     assert found.state is InstanceState.DELETING
     site.removals.start_pending_removals(site.config())
-    await until(lambda: len(site.nodes()) == 1)
+    await wait_until(lambda: len(site.nodes()) == 1)
     assert site.deleted == ["node-small-x"]
     assert site.cleared == ["node-small-x"], "its network too, though nobody saw it end"
 
@@ -214,9 +209,9 @@ async def test_a_node_is_forgotten_only_once_nothing_of_it_is_left(
     controls.parent.mkdir()
     controls.touch()
     site.removals.start_pending_removals(site.config())
-    await until(lambda: site.deleted != [])
+    await wait_until(lambda: site.deleted != [])
     assert site.cgroup_empty == [True], "its last process had ended"
-    await until(lambda: len(site.nodes()) == 1)
+    await wait_until(lambda: len(site.nodes()) == 1)
     assert site.deleted == ["node-small-x"]
     assert not controls.exists()
 

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import tempfile
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -15,6 +14,7 @@ from argosy.pb import plugin_registration_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Call, Methods, Server
 from tests.scene import scene
+from tests.waiting import wait_until
 
 
 class Node:
@@ -76,11 +76,6 @@ def run_with_registry(test) -> None:
 
     with tempfile.TemporaryDirectory() as root:  # pytest's paths are too long for a socket
         asyncio.run(main(Node(root)))
-
-
-async def wait_until(what: Callable[[], object]) -> None:
-    while not what():
-        await asyncio.sleep(0.005)
 
 
 @scene(run_with_registry)

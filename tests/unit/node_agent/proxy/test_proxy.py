@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -23,6 +23,7 @@ from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S
+from tests.waiting import wait_until
 
 NODE = {"metadata": {"name": "node-1"}}
 CONFIG = Config(
@@ -108,12 +109,6 @@ async def run_proxy(api: Any, applier: Any, config: Config = CONFIG, **parts: An
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
-
-
-async def wait_until(check: Callable[[], bool]) -> None:
-    async with asyncio.timeout(10):
-        while not check():
-            await asyncio.sleep(0.005)
 
 
 @scene(real_time)

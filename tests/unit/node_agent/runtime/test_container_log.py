@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +22,7 @@ from argosy.node_agent.runtime.container_log import (
 from argosy.objects.times import parse_rfc3339
 from tests.scene import real_time, scene
 from tests.unit.log_lines import cri_log_line
+from tests.waiting import wait_until
 
 NOW = parse_rfc3339("2026-11-23T12:00:10Z")
 
@@ -113,12 +113,6 @@ def test_tail_offset_against_a_dumb_model(tmp_path_factory: Any, pieces: list[tu
         assert tail_offset(fd, count) == sum(len(text) + 1 for text in lines[:wanted])
     finally:
         os.close(fd)
-
-
-async def wait_until(check: Callable[[], bool]) -> None:
-    async with asyncio.timeout(10):
-        while not check():
-            await asyncio.sleep(0.005)
 
 
 @scene(real_time)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import subprocess
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 
 import pytest
 import uvloop
@@ -18,6 +18,7 @@ from argosy.pod_network.fixed_tables import StaticNftTable, bridge_table, masque
 from tests import firewalls
 from tests.unit import private_network
 from tests.unit.private_network import ADDRESS, ADDRESS_IPV6, shell
+from tests.waiting import wait_until
 
 PODS = ("10.244.0.0/16", "fd00:10:244::/56")
 TABLES = [bridge_table(PODS, "02:00:00:00:00:01"), *masquerade_tables(PODS, ("10.96.0.0/16", "fd00:10:96::/112"))]
@@ -38,12 +39,6 @@ def node_guard(*tables: StaticNftTable) -> FirewallGuard:
 
 def forward_rules(iptables: str = "iptables") -> list[str]:
     return [line.removeprefix("-A FORWARD ") for line in shell(f"{iptables} -S FORWARD").splitlines()[1:]]
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(10):
-        while not condition():  # the kernel's state has no event to wait for
-            await asyncio.sleep(0.02)
 
 
 @contextlib.asynccontextmanager
@@ -114,11 +109,11 @@ def test_whatever_is_flushed_is_restored_without_polling() -> None:
         async with running(events, keeper):
             for damage in ("flush ruleset", "delete table ip6 argosy", "flush chain bridge argosy-pods between"):
                 shell(f"nft {damage}")
-                await until(lambda: state() == whole)
+                await wait_until(lambda: state() == whole)
             for iptables in ("iptables-nft", "iptables-legacy"):
                 for damage in (firewalls.docker(iptables), f"{iptables} -F"):
                     shell(damage)
-                    await until(lambda iptables=iptables: JUMP in forward_rules(iptables))
+                    await wait_until(lambda iptables=iptables: JUMP in forward_rules(iptables))
 
     uvloop.run(scenario())
 
@@ -135,11 +130,11 @@ def test_the_watch_ignores_own_changes_and_survives_an_overflow(monkeypatch: pyt
             with subprocess.Popen(["nft", "add table ip own; add chain ip own c"]) as process:
                 own.append(process.pid)
             shell("nft delete chain ip own c")
-            await until(lambda: seen)
+            await wait_until(lambda: seen)
             assert seen == [RulesetChange("ip", "own", "c", is_removal=True)]
             shell(firewalls.nft("table ip large {\nchain c {\n" + "counter\n" * 2000 + "}\n}"))
-            await until(lambda: UNKNOWN_CHANGE in seen)
+            await wait_until(lambda: UNKNOWN_CHANGE in seen)
             shell("nft delete table ip own")
-            await until(lambda: RulesetChange("ip", "own", is_removal=True) in seen)
+            await wait_until(lambda: RulesetChange("ip", "own", is_removal=True) in seen)
 
     uvloop.run(scenario())

@@ -12,8 +12,9 @@ from argosy.wire.http2.frames import encode_frame
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Code, RpcError
 from tests.scene import scene
-from tests.unit.argosy.wire.http2.test_server import eventually, headers_frame, run
-from tests.unit.argosy.wire.http2_client import RawClient, add_grpc_prefix
+from tests.unit.argosy.wire.http2.test_server import headers_frame, run
+from tests.unit.argosy.wire.http2_client import TIMEOUT_S, RawClient, add_grpc_prefix
+from tests.waiting import wait_until
 
 LAST_DATA = encode_frame(frames.DATA, frames.END_STREAM, 1, add_grpc_prefix(b""))
 MALFORMED_HEADERS = [
@@ -101,7 +102,7 @@ async def test_blocked_streams_take_turns(server, service) -> None:
     client = await RawClient.connect(server.address, settings={frames.INITIAL_WINDOW_SIZE: 1 << 30})
     client.call(1, "/t/Big", b"1000000")
     client.call(3, "/t/Echo", b"small")
-    await eventually(lambda: bool(service.calls))
+    await wait_until(lambda: bool(service.calls), TIMEOUT_S)
     client.send(frames.encode_window_update(0, 100) * 2)
     assert (await client.read_response(3))[0] == add_grpc_prefix(b"small")
     client.close()

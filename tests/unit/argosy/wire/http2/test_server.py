@@ -20,6 +20,7 @@ from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Methods, RpcError
 from tests.scene import real_time, scene
 from tests.unit.argosy.wire.http2_client import TIMEOUT_S, RawClient, add_grpc_prefix
 from tests.unit.characters import ANY_CHARACTER
+from tests.waiting import wait_until
 
 
 class Service:
@@ -103,13 +104,6 @@ def run(body: Body) -> None:
         assert not server.connections
 
     asyncio.run(asyncio.wait_for(main(), 3 * TIMEOUT_S))
-
-
-async def eventually(condition: Callable[[], bool]) -> None:
-    deadline = asyncio.get_running_loop().time() + TIMEOUT_S
-    while not condition():
-        assert asyncio.get_running_loop().time() < deadline
-        await asyncio.sleep(0.005)
 
 
 @scene(run)
@@ -344,7 +338,7 @@ async def test_reset_calls_are_cancelled_and_bounded(server: Http2Server, servic
         pass
     (held,) = server.connections
     assert held.tasks <= 2 * server.max_streams
-    await eventually(lambda: held.is_idle)
+    await wait_until(lambda: held.is_idle, TIMEOUT_S)
     client.call(7001, "/t/Echo", b"after")
     assert (await client.read_response(7001))[0] == add_grpc_prefix(b"after")
     client.close()
@@ -362,7 +356,7 @@ async def test_unread_large_responses_are_bounded(server: Http2Server, service: 
     client.send(frames.encode_window_update(0, 1 << 30))
     for stream_id in calls:
         client.send(frames.encode_window_update(stream_id, 1 << 20))
-    await eventually(lambda: service.produced == len(calls))
+    await wait_until(lambda: service.produced == len(calls), TIMEOUT_S)
     client.close()
 
 
@@ -402,8 +396,8 @@ async def test_a_lost_connection_cancels_its_calls(server: Http2Server, service:
     client.call(3, "/t/Echo", b"")
     await client.read_response(3)
     client.close()
-    await eventually(lambda: service.cancelled == 1)
-    await eventually(lambda: not server.connections)
+    await wait_until(lambda: service.cancelled == 1, TIMEOUT_S)
+    await wait_until(lambda: not server.connections, TIMEOUT_S)
 
 
 @scene(run)
@@ -508,7 +502,7 @@ async def test_protocol_error_closes_the_connection_with_its_code(
     client.send(make(client))
     assert (await client.goaway())[0] == code
     client.close()
-    await eventually(lambda: not server.connections)
+    await wait_until(lambda: not server.connections, TIMEOUT_S)
 
 
 @scene(run)
@@ -530,7 +524,7 @@ async def test_connection_without_a_preface_is_closed(
     assert await client.wait_for_close()
     monkeypatch.setattr(connection, "PREFACE_TIMEOUT_S", 0.0)
     mute = await RawClient.connect_without_preface(server.address)
-    await eventually(lambda: bool(server.connections))
+    await wait_until(lambda: bool(server.connections), TIMEOUT_S)
     for held in list(server.connections):
         held.check_alive()
     assert await mute.wait_for_close()
@@ -625,7 +619,7 @@ async def test_no_input_hangs_or_breaks_the_server(
     for at in range(0, len(data), piece):
         client.send(data[at : at + piece])
     client.close()
-    await eventually(lambda: not server.connections)
+    await wait_until(lambda: not server.connections, TIMEOUT_S)
 
 
 @given(

@@ -10,8 +10,8 @@ from argosy.host import real_host
 from argosy.wire.pki import CertificateAuthority
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
-from tests.unit.control_plane.apiserver.crd_cases import wait_until
 from tests.unit.control_plane.apiserver.metric_cases import metric_samples
+from tests.waiting import wait_until
 
 
 def test_duration_histogram_buckets_are_cumulative():

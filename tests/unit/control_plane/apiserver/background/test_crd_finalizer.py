@@ -11,8 +11,8 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     cron_tab_client,
     establish_crd,
     make_crd,
-    wait_until,
 )
+from tests.waiting import wait_until
 
 
 @scene("with_api")

@@ -20,8 +20,8 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     establish_crd,
     make_crd,
     version,
-    wait_until,
 )
+from tests.waiting import wait_until
 
 ROOT = "/apis/stable.example.com"
 CRON_TABS_PATH = f"{ROOT}/v1/namespaces/default/crontabs"

@@ -22,8 +22,8 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     make_crd,
     schema,
     version,
-    wait_until,
 )
+from tests.waiting import wait_until
 
 PLAIN = {"type": "object", "properties": {"cronSpec": {"type": "string"}, "image": {"type": "string"}}}
 PARTS = {

@@ -17,8 +17,8 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     make_crd,
     schema,
     version,
-    wait_until,
 )
+from tests.waiting import wait_until
 
 
 @scene("with_api")
