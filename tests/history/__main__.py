@@ -8,22 +8,22 @@ from __future__ import annotations
 
 import argparse
 import shutil
-import signal
 import tempfile
 import time
 import traceback
 from pathlib import Path
 
 from tests.history.play import run_seed
+from tests.termination import interrupt_on_sigterm
 
 
+@interrupt_on_sigterm()
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seeds")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--keep", action="store_true", help="keep the members' files even for seeds that pass")
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that cleanup runs
     first, _, last = options.seeds.partition("-")
     failed = []
     for seed in range(int(first), int(last or first) + 1):

@@ -24,6 +24,7 @@ import coverage
 import pytest
 
 from tests.mutation.mutants import Mutant, draw_sample
+from tests.termination import interrupt_on_sigterm
 
 SPARE_S = 30.0
 """A mutant hangs if its tests take this much longer than all tests did in the first run."""
@@ -77,7 +78,8 @@ def run_in_child(work: Callable[..., None], *arguments: object, timeout_s: float
     child.start()
     os.setpgid(child.pid, child.pid)
     try:
-        child.join(timeout_s)
+        with interrupt_on_sigterm():  # The tests in the child must not inherit the handler.
+            child.join(timeout_s)
         return child.exitcode
     finally:
         with contextlib.suppress(ProcessLookupError):
