@@ -5,7 +5,7 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-POLL_S = 0.01
+POLL_S = 0.005
 
 
 async def wait_until(check: Callable[[], Any], timeout_s: float = 10.0) -> Any:

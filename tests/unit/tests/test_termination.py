@@ -31,7 +31,8 @@ sys.exit(tool.main())
         ("spike", "parse_options", []),
     ],
 )
-def test_sigterm_runs_cleanup_and_fails(tool, step, arguments):
+def test_sigterm_runs_cleanup_and_fails(tool, step, arguments, tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))  # tests.history keeps the directory of an interrupted seed.
     command = [sys.executable, "-c", PROGRAM.format(tool=tool, step=step), *arguments]
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert "cleaned up" in result.stdout, result.stderr
