@@ -21,6 +21,7 @@ from tests.e2e.pods.test_images import build_sleeping_pod
 from tests.ports import free_ports
 from tests.soak import SOAKING
 from tests.stored import FORMATS, write
+from tests.stored.reservation import reserve_cluster
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a real cluster needs root")
 
@@ -83,14 +84,10 @@ def small(shared: Site) -> Site:
 @pytest.fixture
 def stored(tmp_path: Path) -> Iterator[Site]:
     """Yield a site whose input is the state directory of a cluster in the oldest stored format."""
-    with prepare_site(tmp_path, write.NAME) as site:
+    with reserve_cluster(write.NAME, write.ENCRYPTION.parent), prepare_site(tmp_path, write.NAME) as site:
         shutil.unpack_archive(FORMATS[0], tmp_path / "in")
-        write.ENCRYPTION.parent.mkdir(mode=0o700)
-        try:
-            shutil.copy(tmp_path / "in" / "encryption.json", write.ENCRYPTION)
-            yield site
-        finally:
-            shutil.rmtree(write.ENCRYPTION.parent)
+        shutil.copy(tmp_path / "in" / "encryption.json", write.ENCRYPTION)
+        yield site
 
 
 @pytest.fixture

@@ -18,6 +18,7 @@ from tests.e2e import clients
 from tests.e2e.machines import Machine, create_machines
 from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments, wait_for_endpoints
 from tests.stored import PLANES, write_planes
+from tests.stored.reservation import lock_name
 
 pytestmark = pytest.mark.soak
 
@@ -127,12 +128,22 @@ def test_external_load_balancer_is_the_control_plane_endpoint(machines: list[Mac
                 item.close()
 
 
+@pytest.fixture
+def archived_names() -> Iterator[None]:
+    with lock_name(write_planes.NAMES[0]):
+        yield
+
+
+@pytest.mark.root
+@pytest.mark.usefixtures("archived_names")
 @pytest.mark.parametrize("archive", PLANES, ids=lambda path: path.name)
 def test_control_planes_start_from_archived_state(machines: list[Machine], archive: Path, tmp_path: Path) -> None:
     """All start at once, as after a power cut."""
     shutil.unpack_archive(archive, tmp_path)
     for machine, name in zip(machines, write_planes.NAMES, strict=True):
         machine.name = name
+        with netns.enter_namespace(machine.path):
+            cleanup.remove_cluster(machine.layout)  # A killed run may have left it.
         shutil.copytree(tmp_path / name, machine.layout.state_dir)
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda machine: machine.argosy("start"), machines))

@@ -18,6 +18,7 @@ from argosy.objects import meta
 from argosy.testing import Cluster
 from tests.root import ROOT
 from tests.stored import FORMATS, write
+from tests.stored.reservation import reserve_cluster
 
 OLDEST, *LATER = FORMATS
 
@@ -31,15 +32,14 @@ def opened(request: pytest.FixtureRequest, tmp_path: Path, cluster_kubectl: str)
         pytest.skip("a real cluster needs root")
     shutil.unpack_archive(request.param, tmp_path)
     cluster = Cluster(write.NAME, tmp_path / "kubeconfig", cluster_kubectl)
-    try:
-        write.ENCRYPTION.parent.mkdir(mode=0o700)
-        shutil.copy(tmp_path / "encryption.json", write.ENCRYPTION)
-        shutil.copytree(tmp_path / "cluster", cluster.state, symlinks=True)
-        cluster.argosy("up", timeout_s=180)
-        yield cluster, json.loads((tmp_path / "objects.json").read_bytes())
-    finally:
-        cluster.stop()
-        shutil.rmtree(write.ENCRYPTION.parent)
+    with reserve_cluster(write.NAME, write.ENCRYPTION.parent):
+        try:
+            shutil.copy(tmp_path / "encryption.json", write.ENCRYPTION)
+            shutil.copytree(tmp_path / "cluster", cluster.state, symlinks=True)
+            cluster.argosy("up", timeout_s=180)
+            yield cluster, json.loads((tmp_path / "objects.json").read_bytes())
+        finally:
+            cluster.stop()
 
 
 OBSOLETE_OBJECTS = {(plural, name) for _, _, plural, name, _ in addon_objects.LEGACY_METRICS_OBJECTS}
