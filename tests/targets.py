@@ -52,7 +52,8 @@ SOAK_GROUPS = (
     SoakGroup("network", ("tests/e2e/network",)),
     SoakGroup("operators", ("tests/e2e/operators",)),
     SoakGroup("e2e", ("tests/e2e",)),
-    SoakGroup("etcd", ("tests/unit/etcd", "tests/conformance"), parts=4),
+    # Odd seeds of the reconfiguration test take longer, and an odd number of parts spreads them evenly.
+    SoakGroup("etcd", ("tests/unit/etcd", "tests/conformance"), parts=7),
     SoakGroup("control-plane", ("tests/unit/control_plane",), parts=3),
     SoakGroup("unit", ("tests/unit", "tests/sim", "tests/page"), parts=2),
 )
