@@ -15,7 +15,6 @@ import contextlib
 import io
 import json
 import os
-import shutil
 import signal
 import ssl
 import sys
@@ -25,6 +24,7 @@ from pathlib import Path
 
 from argosy.testing import Cluster
 from tests.root import ROOT
+from tests.stored.reservation import reserve_cluster
 
 NAME = "stored"
 """Of the cluster: it stands in its configuration and certificates."""
@@ -119,9 +119,7 @@ def fill(cluster: Cluster) -> None:
     cluster.kubectl("delete", "pod/scratch", "--wait")
 
 
-def main() -> None:
-    target = Path(__file__).with_name(f"format-{sys.argv[1]}.tar.xz")
-    ENCRYPTION.parent.mkdir(mode=0o700, exist_ok=True)
+def write(target: Path) -> None:
     ENCRYPTION.write_text(json.dumps(ENCRYPTION_CONFIG))
     flags = ["--port", str(PORT), "--flag", f"apiserver:--encryption-provider-config={ENCRYPTION}"]
     flags += ["--flag", "autoscaler:--vertical-pod-autoscaling", "--flag", "autoscaler:--event-driven-scaling"]
@@ -150,8 +148,12 @@ def main() -> None:
                 archive.addfile(entry, io.BytesIO(data))
     finally:
         cluster.stop()
-        shutil.rmtree(ENCRYPTION.parent)
     print(f"{target}: {target.stat().st_size} bytes, {sum(map(len, last.values()))} objects")
+
+
+def main() -> None:
+    with reserve_cluster(NAME, ENCRYPTION.parent):
+        write(Path(__file__).with_name(f"format-{sys.argv[1]}.tar.xz"))
 
 
 if __name__ == "__main__":

@@ -9,19 +9,30 @@ from __future__ import annotations
 import sys
 import tarfile
 import tempfile
+from collections.abc import Iterable
 from pathlib import Path
 
-from tests.e2e.machines import create_machines
+from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.linux import netns
+from tests.e2e.machines import Machine, create_machines
 from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments
+from tests.stored.reservation import lock_name
 
 NAMES = ("stored-plane-1", "stored-plane-2", "stored-plane-3")
 KEPT = "kept"
 
 
+def assign_names(machines: Iterable[Machine]) -> None:
+    """Give the machines the archive's names and remove what a killed run left. The caller locks the first name."""
+    for machine, name in zip(machines, NAMES, strict=True):
+        machine.name = name
+        with netns.enter_namespace(machine.path):
+            cleanup.remove_cluster(machine.layout)
+
+
 def write(target: Path, folder: Path) -> None:
     with create_machines("stored", len(NAMES), folder) as machines:
-        for machine, name in zip(machines.values(), NAMES, strict=True):
-            machine.name = name
+        assign_names(machines.values())
         first, *others = machines.values()
         first.argosy("server", "--virtual-ip", VIRTUAL_IP, "--flag", "etcd:--segment-bytes=500000")
         line = create_join_arguments(first, "--server")
@@ -40,7 +51,7 @@ def _is_kept(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 def main() -> None:
     target = Path(__file__).with_name(f"planes-{sys.argv[1]}.tar.xz")
-    with tempfile.TemporaryDirectory() as folder:
+    with lock_name(NAMES[0]), tempfile.TemporaryDirectory() as folder:
         write(target, Path(folder))
     print(f"{target}: {target.stat().st_size} bytes")
 

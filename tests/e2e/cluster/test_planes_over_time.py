@@ -140,11 +140,9 @@ def archived_names() -> Iterator[None]:
 def test_control_planes_start_from_archived_state(machines: list[Machine], archive: Path, tmp_path: Path) -> None:
     """All start at once, as after a power cut."""
     shutil.unpack_archive(archive, tmp_path)
-    for machine, name in zip(machines, write_planes.NAMES, strict=True):
-        machine.name = name
-        with netns.enter_namespace(machine.path):
-            cleanup.remove_cluster(machine.layout)  # A killed run may have left it.
-        shutil.copytree(tmp_path / name, machine.layout.state_dir)
+    write_planes.assign_names(machines)
+    for machine in machines:
+        shutil.copytree(tmp_path / machine.name, machine.layout.state_dir)
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda machine: machine.argosy("start"), machines))
     wait_for_endpoints(machines)
