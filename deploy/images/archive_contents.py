@@ -22,6 +22,7 @@ MAX_INDEX_DEPTH: Final = 4
 """The maximum nesting depth of indexes."""
 ATTESTATION_PLATFORM: Final = "unknown"
 """The platform of attestations, which are not images."""
+TAG_ADVICE: Final = "an image that is saved by ID or digest has no name, so use `docker tag` and load that tag"
 
 
 @dataclass(frozen=True)
@@ -48,8 +49,10 @@ def validate_archive(path: str) -> list[str]:
     """Return warnings to show before loading an archive. Raises ValueError if an image is unusable."""
     images = list_images(path)
     if not any(image.name for image in images):
-        raise ValueError("the archive has no named image; save the image by name, as in `docker save my-app:1`")
+        raise ValueError(f"the archive has no named image; {TAG_ADVICE}")
     here, notes = f"linux/{architecture()}", []
+    if unnamed := sum(1 for image in images if image.platforms and not image.name):
+        notes.append(f"skipping {unnamed} unnamed image(s) in the archive; {TAG_ADVICE}")
     for image in images:
         if image.name and not _has_registry(image.name):
             raise ValueError(

@@ -24,6 +24,10 @@ def image(*names: str) -> oci.Image:
     return oci.Image(names, [oci.Layer(files={"x": (b"x", 0o644)}).to_tar()], {"Cmd": ["/x"]})
 
 
+def pack(files: dict[str, bytes]) -> bytes:
+    return oci.Layer(files={name: (data, 0o644) for name, data in files.items()}).to_tar()
+
+
 def write_archive(folder: Path, archive: bytes) -> str:
     path = folder / "image.tar"
     path.write_bytes(archive)
@@ -40,7 +44,7 @@ def with_index_annotations(
         item["annotations"] = annotations
         item["platform"] = platform or item["platform"]
     files["index.json"] = json.dumps(index).encode()
-    return oci.Layer(files={name: (data, 0o644) for name, data in files.items()}).to_tar()
+    return pack(files)
 
 
 def test_only_platforms_present_in_the_archive_count(tmp_path: Path) -> None:
@@ -66,7 +70,7 @@ def test_image_without_a_platform_is_accepted(tmp_path: Path) -> None:
     files = read_tar_files(docker_archive(image("app:1")))
     (config,) = (name for name in files if name.endswith(".json") and name != "manifest.json")
     files[config] = b'{"os": "linux", "architecture": "", "config": {}}'
-    path = write_archive(tmp_path, oci.Layer(files={name: (data, 0o644) for name, data in files.items()}).to_tar())
+    path = write_archive(tmp_path, pack(files))
     archive_contents.validate_archive(path)
     assert archive_contents.choose_platform(path) == ""
 
@@ -87,7 +91,7 @@ REF = "org.opencontainers.image.ref.name"
             with_index_annotations(oci.build_archive([image("a")], arch="amd64"), {REF: "me/app:1"}),
             "nodes would not find 'me/app:1'",
         ),
-        (docker_archive(image()), "has no named image"),
+        (docker_archive(image()), "has no named image.*by ID or digest"),
         (oci.Layer(files={"readme": (b"", 0o644)}).to_tar(), "is not an image archive: it has neither"),
         (oci.Layer(files={"index.json": (b"[]", 0o644)}).to_tar(), "is not an image archive"),
         (oci.Layer(files={"index.json": (b"{", 0o644)}).to_tar(), "is not an image archive"),
@@ -115,3 +119,27 @@ def test_the_tag_latest_loads_with_a_note(tmp_path: Path) -> None:
     assert (
         "pods will still pull a.test/a:latest from its registry" in note and "imagePullPolicy: IfNotPresent" in note
     )
+
+
+def with_unnamed_entry(archive: bytes, **fields: object) -> bytes:
+    """Return the archive with a second entry that has these fields and no name."""
+    files = read_tar_files(archive)
+    name = "index.json" if "index.json" in files else "manifest.json"
+    listing = json.loads(files[name])
+    entries = listing["manifests"] if name == "index.json" else listing
+    entries.append({**entries[0], "annotations": {}, "RepoTags": None, **fields})
+    files[name] = json.dumps(listing).encode()
+    return pack(files)
+
+
+@pytest.mark.parametrize("build", [docker_archive, lambda one: oci.build_archive([one])], ids=["docker", "oci"])
+def test_unnamed_image_beside_a_named_one_is_reported(tmp_path: Path, build) -> None:
+    path = write_archive(tmp_path, with_unnamed_entry(build(image("a.test/a:1"))))
+    (note,) = archive_contents.validate_archive(path)
+    assert "skipping 1 unnamed image(s)" in note and "docker tag" in note
+
+
+def test_attestation_is_not_reported_as_an_unnamed_image(tmp_path: Path) -> None:
+    platform = {"os": "unknown", "architecture": "unknown"}
+    archive = with_unnamed_entry(oci.build_archive([image("a.test/a:1")]), platform=platform)
+    assert archive_contents.validate_archive(write_archive(tmp_path, archive)) == []
