@@ -61,7 +61,7 @@ class KvService:
         """Serve etcd's Put RPC: write a key through Raft, and return the serialized response."""
         try:
             write_requests.check_put(parse_request(pb.PutRequest, data))
-            require_free_space(self._store)
+            await require_free_space(self._store)
             return await self._access.propose(CommandKind.PUT, data, call)
         except EtcdError as error:
             raise to_rpc_error(error) from None
@@ -89,7 +89,7 @@ class KvService:
                     check_txn_permission(machine.users, machine.leases, self._access.authenticate(call), plan)
                 return machine.read_txn(plan)
             if plan.has_put:
-                require_free_space(self._store)
+                await require_free_space(self._store)
             if kind == CommandKind.ANY_TXN:
                 await self._store.require_extension_support()
             return await self._access.propose(kind, data, call)

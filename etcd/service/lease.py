@@ -43,7 +43,7 @@ class LeaseService:
         try:
             if request.TTL > MAX_TTL_S:
                 raise errors.lease_ttl_too_large()
-            require_free_space(self._store)
+            await require_free_space(self._store)
             while request.ID == 0:
                 request.ID = self._store.rng.randrange(1 << 63)
             return await self._access.propose(CommandKind.LEASE_GRANT, request.SerializeToString(), call)

@@ -69,10 +69,11 @@ class MaintenanceService:
         machine = self._store.state_machine
         if request.action not in pb.AlarmRequest.AlarmAction.values() or request.alarm not in pb.AlarmType.values():
             raise RpcError(Code.INVALID_ARGUMENT, "etcdserver: unknown alarm or action")
-        if request.action == pb.AlarmRequest.GET:
-            wanted = [kind for kind in machine.alarms if request.alarm in (pb.NONE, kind[1])]
-            return machine.encode_header() + encode_alarm_response(wanted)
         try:
+            if request.action == pb.AlarmRequest.GET:
+                await self._store.read_barrier()
+                wanted = [kind for kind in machine.alarms if request.alarm in (pb.NONE, kind[1])]
+                return machine.encode_header() + encode_alarm_response(wanted)
             if request.action == pb.AlarmRequest.ACTIVATE and request.alarm == pb.NONE:
                 self._access.require_root(call)
                 return (

@@ -136,3 +136,42 @@ async def test_alarms_that_a_client_raised_for_present_or_unknown_members_stay()
     await asyncio.sleep(10)
     assert list(cluster.members["m1"].state_machine.alarms) == [(one, pb.NOSPACE) for one in member_ids]
     await cluster.close()
+
+
+async def call_lagging_member_after_deactivation(method: str, request: bytes) -> bytes:
+    """Clear an alarm on the leader, and call a follower that has not yet heard of that."""
+    cluster, client = await start_cluster()
+    try:
+        await wait_for_startup_writes(cluster)
+        leader = cluster.leader()
+        follower = next(name for name in NAMES if name != leader)
+        await activate_alarm(cluster.members[leader], 1)
+        await cluster.wait_for_convergence()
+        cluster.network.partition(leader, follower)
+        clear = pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE, memberID=1, alarm=pb.NOSPACE)
+        await cluster.members[leader].propose(CommandKind.ALARM, clear.SerializeToString())
+        assert cluster.members[follower].state_machine.alarms
+        asyncio.get_running_loop().call_later(0.1, cluster.network.heal)
+        return await client.channels[NAMES.index(follower)].unary(f"/etcdserverpb.{method}", request, timeout_s=20)
+    finally:
+        await cluster.close()
+
+
+@pytest.mark.parametrize(
+    ("method", "write", "response"),
+    [
+        ("KV/Put", pb.PutRequest(key=b"k"), pb.PutResponse),
+        ("KV/Txn", pb.TxnRequest(success=[pb.RequestOp(request_put={"key": b"k"})]), pb.TxnResponse),
+        ("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=60), pb.LeaseGrantResponse),
+    ],
+)
+@scene(virtual_time)
+async def test_a_lagging_member_accepts_writes_once_the_alarm_is_cleared(*, method, write, response) -> None:
+    data = await call_lagging_member_after_deactivation(method, write.SerializeToString())
+    assert response.FromString(data).header.revision
+
+
+@scene(virtual_time)
+async def test_a_lagging_member_does_not_list_a_cleared_alarm() -> None:
+    data = await call_lagging_member_after_deactivation("Maintenance/Alarm", b"")
+    assert not pb.AlarmResponse.FromString(data).alarms
