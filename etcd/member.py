@@ -25,7 +25,7 @@ from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.syncobj import NEVER_APPENDED_CODES, RaftCallbacks
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.nospace_alarm import NospaceAlarm
-from argosy.etcd.service.store import MemberInfo, has_alarm
+from argosy.etcd.service.store import MemberInfo
 from argosy.etcd.state.compaction import Compactor
 from argosy.etcd.state.machine import CommandKind, StateMachine, Waiter
 from argosy.etcd.state.members import MemberChange
@@ -479,8 +479,8 @@ class Member:
         if not self._admission.filter_message(peer, message):
             self._tick_soon()  # this member may just have been admitted
             return
-        if isinstance(message, messages.ApplyCommand) and self._is_forbidden_by_alarm(message.command):
-            refusal = messages.ApplyCommandResponse(message.request_id, error=batch.CORRUPT_ALARM_CODE)
+        if isinstance(message, messages.ApplyCommand) and (code := self._find_alarm_failure_code(message.command)):
+            refusal = messages.ApplyCommandResponse(message.request_id, error=code)
             self._peers.send(peer, messages.encode(refusal))
         elif isinstance(message, messages.RAFT_MESSAGE_TYPES):
             self.raft.receive(peer, message)
@@ -507,13 +507,14 @@ class Member:
         elif isinstance(message, messages.MemberChangeResponse):
             self._reconfiguration.handle_response(message)
 
-    def _is_forbidden_by_alarm(self, entry: bytes) -> bool:
-        """Return whether a follower forwarded writes because it has not yet applied a CORRUPT alarm.
+    def _find_alarm_failure_code(self, entry: bytes) -> int | None:
+        """Return a failure code if a follower forwarded writes because it has not yet applied an alarm.
 
-        `entry` is a type byte followed by the command. etcd rejects such writes when it applies them, but here that
-        would change the outcome of logs that are already stored.
+        `entry` is a type byte followed by the command.
         """
-        return has_alarm(self, pb.CORRUPT) and self.raft.is_leader and batch.has_data_writes(entry[1:])
+        if not self.state_machine.alarms or not self.raft.is_leader:
+            return None
+        return batch.find_alarm_failure_code(self.state_machine, entry[1:])
 
     # Status for the client services
 

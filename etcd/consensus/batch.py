@@ -22,18 +22,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import msgspec
-from google.protobuf.message import DecodeError
 
 from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
+from argosy.etcd.state.alarms import RULES_BY_FAILURE_CODE, find_violated_rule
 from argosy.etcd.state.machine import (
     LAST_PLAIN_WRITE_KIND,
     CommandKind,
     StateMachine,
     Waiter,
-    is_data_write,
     unwrap_user_command,
 )
 from argosy.host import Clock
@@ -47,10 +46,6 @@ MAX_QUEUED_REQUESTS = 50_000
 REQUEST_TIMEOUT_S = 7.0
 """etcd's request timeout: 5 s plus two election timeouts."""
 RETRY_DELAY_S = 0.05
-CORRUPT_ALARM_CODE = 100
-"""The failure code with which the leader rejects a forwarded command during a CORRUPT alarm. It is outside the range
-of PySyncObj's codes, so older releases report it as a change of leader.
-"""
 
 BatchResults = list["bytes | EtcdError"]
 """One result for each request of a command, in order."""
@@ -96,12 +91,13 @@ def decode_batch(command: bytes) -> BatchCommand:
     return _decoder.decode(command)
 
 
-def has_data_writes(command: bytes) -> bool:
-    """Return whether any request of a command changes keys or leases. A malformed command changes nothing."""
+def find_alarm_failure_code(machine: StateMachine, command: bytes) -> int | None:
+    """Return the code with which to reject a command if an active alarm forbids one of its requests."""
     try:
-        return any(is_data_write(kind, request) for kind, request in decode_batch(command))
-    except (msgspec.DecodeError, DecodeError):
-        return False
+        rule = find_violated_rule(machine, *decode_batch(command))
+    except msgspec.DecodeError:
+        return None  # a malformed command changes nothing
+    return rule.failure_code if rule else None
 
 
 @dataclass(slots=True)
@@ -236,10 +232,10 @@ class Batcher:
             self._waiting.extendleft(reversed(batch))
             asyncio.get_running_loop().call_later(RETRY_DELAY_S, self.schedule_flush)
             return
-        elif code == CORRUPT_ALARM_CODE:
+        elif rule := RULES_BY_FAILURE_CODE.get(code):
             for waiting in reversed(batch):
-                if is_data_write(waiting.kind, waiting.request):
-                    _fail(waiting, errors.corrupt_cluster())
+                if rule.forbids(waiting.kind, waiting.request):
+                    _fail(waiting, rule.build_error())
                 else:
                     self._waiting.appendleft(waiting)
         else:

@@ -14,8 +14,9 @@ from functools import lru_cache
 from google.protobuf.message import DecodeError
 
 from argosy.etcd import errors
-from argosy.etcd.service.store import EtcdBackend, has_alarm
-from argosy.etcd.state.machine import CommandKind, is_data_write
+from argosy.etcd.service.store import EtcdBackend
+from argosy.etcd.state.alarms import AlarmRule, find_violated_rule
+from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.state.users import AuthStore
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
@@ -37,17 +38,24 @@ class AccessControl:
         store = self._store
         if len(request) > store.limits.request_bytes:
             raise errors.request_too_large()
-        if store.state_machine.alarms and is_data_write(kind, request) and has_alarm(store, pb.CORRUPT):
-            return self._propose_unless_corrupt(kind, request, call)
+        if store.state_machine.alarms and (rule := find_violated_rule(store.state_machine, (kind, request))):
+            return self._propose_if_alarm_cleared(rule, kind, request, call)
         if not store.state_machine.users.enabled:
             return store.propose(kind, request)
         return self._propose_as_user(kind, request, call)
 
-    async def _propose_unless_corrupt(self, kind: CommandKind, request: bytes, call: Call) -> bytes:
+    async def _propose_if_alarm_cleared(
+        self, rule: AlarmRule, kind: CommandKind, request: bytes, call: Call
+    ) -> bytes:
         """Catch up with the leader before rejecting a write, because another member may have cleared the alarm."""
-        await self._store.read_barrier()
-        if has_alarm(self._store, pb.CORRUPT):
-            raise errors.corrupt_cluster()
+        try:
+            await self._store.read_barrier()
+        except errors.EtcdError:
+            if rule.alarm == pb.NOSPACE:
+                raise rule.build_error() from None  # full disks may have cost the quorum, so name that cause
+            raise
+        if current := find_violated_rule(self._store.state_machine, (kind, request)):
+            raise current.build_error()
         return await self.propose(kind, request, call)
 
     async def _propose_as_user(self, kind: CommandKind, request: bytes, call: Call) -> bytes:

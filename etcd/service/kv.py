@@ -12,7 +12,7 @@ from functools import partial
 
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
-from argosy.etcd.service.store import EtcdBackend, parse_request, parse_request_with, require_free_space, to_rpc_error
+from argosy.etcd.service.store import EtcdBackend, parse_request, parse_request_with, to_rpc_error
 from argosy.etcd.state import range as ranges
 from argosy.etcd.state import write_requests
 from argosy.etcd.state.machine import CommandKind
@@ -61,7 +61,6 @@ class KvService:
         """Serve etcd's Put RPC: write a key through Raft, and return the serialized response."""
         try:
             write_requests.check_put(parse_request(pb.PutRequest, data))
-            await require_free_space(self._store)
             return await self._access.propose(CommandKind.PUT, data, call)
         except EtcdError as error:
             raise to_rpc_error(error) from None
@@ -88,8 +87,6 @@ class KvService:
                     await self._access.wait_for_token(call)
                     check_txn_permission(machine.users, machine.leases, self._access.authenticate(call), plan)
                 return machine.read_txn(plan)
-            if plan.has_put:
-                await require_free_space(self._store)
             if kind == CommandKind.ANY_TXN:
                 await self._store.require_extension_support()
             return await self._access.propose(kind, data, call)

@@ -4,7 +4,7 @@ For an unusual or invalid call the handlers return False, which passes it to the
 (argosy.etcd.service.kv). So this path rejects nothing itself, but it must detect every case that the regular path
 rejects or treats differently:
 - an invalid request (both paths validate with `write_requests` and `range`);
-- a request that is too large, and alarms (`access`, `require_free_space`);
+- a request that is too large, and alarms (`access`);
 - enabled authentication (`access`);
 - a learner (`learner`), and a client that requires a leader (`require_leader`).
 

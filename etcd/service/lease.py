@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
-from argosy.etcd.service.store import EtcdBackend, parse_request, require_free_space, to_rpc_error
+from argosy.etcd.service.store import EtcdBackend, parse_request, to_rpc_error
 from argosy.etcd.state.leases import MAX_TTL_S
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.state.permissions import check_lease_keys_readable, check_lease_permission
@@ -43,7 +43,6 @@ class LeaseService:
         try:
             if request.TTL > MAX_TTL_S:
                 raise errors.lease_ttl_too_large()
-            await require_free_space(self._store)
             while request.ID == 0:
                 request.ID = self._store.rng.randrange(1 << 63)
             return await self._access.propose(CommandKind.LEASE_GRANT, request.SerializeToString(), call)

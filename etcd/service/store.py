@@ -4,7 +4,6 @@ gRPC.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
@@ -189,16 +188,6 @@ def parse_request_with(reader: Callable[[bytes], R], data: bytes, what: str) -> 
         return reader(data)
     except DecodeError:
         raise to_rpc_error(errors.malformed_request(what)) from None
-
-
-async def require_free_space(store: EtcdBackend) -> None:
-    """Raise EtcdError if a NOSPACE alarm is active. Call this for requests that add data."""
-    if store.state_machine.alarms and has_alarm(store, pb.NOSPACE):
-        # Another member may have cleared the alarm. If full disks have cost the quorum, the alarm names the cause.
-        with contextlib.suppress(errors.EtcdError):
-            await store.read_barrier()
-        if has_alarm(store, pb.NOSPACE):
-            raise errors.no_space()
 
 
 def has_alarm(store: EtcdBackend, wanted: pb.AlarmType) -> bool:

@@ -368,9 +368,3 @@ def unwrap_user_command(kind: int, request: bytes) -> tuple[int, bytes]:
         return kind, request
     command = users_pb2.AsUser.FromString(request)
     return command.kind, command.request
-
-
-def is_data_write(kind: int, request: bytes) -> bool:
-    """Return whether a command changes keys or leases, which a CORRUPT alarm forbids."""
-    kind, _ = unwrap_user_command(kind, request)
-    return kind < CommandKind.ALARM or kind == CommandKind.ANY_TXN

@@ -175,3 +175,65 @@ async def test_a_lagging_member_accepts_writes_once_the_alarm_is_cleared(*, meth
 async def test_a_lagging_member_does_not_list_a_cleared_alarm() -> None:
     data = await call_lagging_member_after_deactivation("Maintenance/Alarm", b"")
     assert not pb.AlarmResponse.FromString(data).alarms
+
+
+@pytest.mark.parametrize(
+    ("method", "write"),
+    [
+        ("KV/Put", pb.PutRequest(key=b"k")),
+        ("KV/Txn", pb.TxnRequest(success=[pb.RequestOp(request_put={"key": b"k"})])),
+        ("KV/Txn", pb.TxnRequest(success=[{"request_txn": {"success": [{"request_put": {"key": b"k"}}]}}])),
+        ("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=60)),
+    ],
+)
+@scene(virtual_time)
+async def test_a_lagging_member_rejects_new_data_once_the_alarm_is_raised(*, method, write) -> None:
+    cluster, client = await start_cluster()
+    follower = NAMES.index(await raise_alarm_ahead_of_follower(cluster))
+    with pytest.raises(RpcError, match="database space exceeded"):
+        await client.channels[follower].unary(f"/etcdserverpb.{method}", write.SerializeToString(), timeout_s=20)
+    assert await get(client, follower, b"k") == []
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_deletions_succeed_in_a_batch_whose_put_the_leader_rejects() -> None:
+    cluster, client = await start_cluster()
+    for key in (b"a", b"b"):
+        await put(client, 0, key)
+    follower = cluster.members[await raise_alarm_ahead_of_follower(cluster)]
+    requests = {
+        CommandKind.DELETE_RANGE: pb.DeleteRangeRequest(key=b"a"),
+        CommandKind.PUT: pb.PutRequest(key=b"k"),
+        CommandKind.TXN: pb.TxnRequest(success=[{"request_delete_range": {"key": b"b"}}]),
+    }
+    deleted, rejected, txn = await asyncio.gather(
+        *(follower.propose(kind, request.SerializeToString()) for kind, request in requests.items()),
+        return_exceptions=True,
+    )
+    assert "database space exceeded" in str(rejected)
+    assert pb.DeleteRangeResponse.FromString(deleted).deleted == 1
+    assert pb.TxnResponse.FromString(txn).responses[0].response_delete_range.deleted == 1
+    await cluster.close()
+
+
+async def raise_alarm_ahead_of_follower(cluster: Cluster) -> str:
+    """Raise an alarm on the leader, and return the name of a follower that has not yet heard of it."""
+    await wait_for_startup_writes(cluster)
+    leader = cluster.leader()
+    follower = next(name for name in NAMES if name != leader)
+    cluster.network.set_latency(leader, follower, 0.1)
+    await activate_alarm(cluster.members[leader], 1)
+    assert not cluster.members[follower].state_machine.alarms
+    return follower
+
+
+@scene(virtual_time)
+async def test_a_member_without_a_quorum_reports_the_alarm() -> None:
+    cluster, client = await start_cluster()
+    await activate_alarm(cluster.members["m1"], 1)
+    for other in NAMES[1:]:
+        cluster.network.partition("m1", other)
+    with pytest.raises(RpcError, match="database space exceeded"):
+        await put(client, 0, b"k")
+    await cluster.close()
