@@ -44,7 +44,12 @@ def run_shard(name: str, arguments: Sequence[str]) -> bool:
         print("This shard needs kube-apiserver and etcd on PATH; see docs/internals/testing.md.")
         return False
     environment = {**os.environ, "SOAK": "1", "PYTHONDONTWRITEBYTECODE": ""}
-    return subprocess.run([sys.executable, "-m", *arguments], env=environment, check=False).returncode == 0
+    process = subprocess.Popen([sys.executable, "-m", *arguments], env=environment)
+    try:
+        return process.wait() == 0
+    except KeyboardInterrupt:
+        process.wait()  # Ctrl-C has reached the shard too, which must still delete its clusters
+        raise
 
 
 def run_shards(shards: Mapping[str, Sequence[str]]) -> int:

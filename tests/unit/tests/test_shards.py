@@ -2,6 +2,9 @@
 
 import os
 import re
+import signal
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -76,3 +79,35 @@ def test_a_group_is_listed_and_an_unknown_shard_is_rejected(capsys: pytest.Captu
     assert capsys.readouterr().out == "sim-1\n"
     with pytest.raises(SystemExit, match="2"):
         shards.main(["sim-0"])
+
+
+SLOW_CLEANUP = """
+import time
+try:
+    print("ready", flush=True)
+    time.sleep(60)
+finally:
+    time.sleep(1)  # longer than subprocess waits for an interrupted child
+    print("cleaned up")
+"""
+
+
+def test_an_interrupted_shard_finishes_its_cleanup(tmp_path: Path) -> None:
+    (tmp_path / "slow_cleanup.py").write_text(SLOW_CLEANUP)
+    # A background job inherits SIGINT as ignored.
+    code = (
+        "import signal; signal.signal(signal.SIGINT, signal.default_int_handler);"
+        "from tests import shards; shards.run_shards({'slow': ['slow_cleanup'], 'next': ['__hello__']})"
+    )
+    with subprocess.Popen(
+        [sys.executable, "-c", code],
+        cwd=Path(shards.__file__).parents[1],
+        env={**os.environ, "PYTHONPATH": str(tmp_path)},
+        stdout=subprocess.PIPE,
+        text=True,
+        start_new_session=True,
+    ) as runner:
+        assert "ready\n" in runner.stdout
+        os.killpg(runner.pid, signal.SIGINT)
+        assert runner.stdout.read() == "cleaned up\n"
+    assert runner.returncode != 0
