@@ -5,12 +5,12 @@ from __future__ import annotations
 import argparse
 import os
 import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
 
 from tests.targets import PYTEST_SHARDS, UPSTREAM_GROUP
+from tests.termination import run_interruptibly
 
 MAX_SHARD_S = 20 * 60
 SEEDS_PER_SHARD = 50
@@ -44,12 +44,7 @@ def run_shard(name: str, arguments: Sequence[str]) -> bool:
         print("This shard needs kube-apiserver and etcd on PATH; see docs/internals/testing.md.")
         return False
     environment = {**os.environ, "SOAK": "1", "PYTHONDONTWRITEBYTECODE": ""}
-    process = subprocess.Popen([sys.executable, "-m", *arguments], env=environment)
-    try:
-        return process.wait() == 0
-    except KeyboardInterrupt:
-        process.wait()  # Ctrl-C has reached the shard too, which must still delete its clusters
-        raise
+    return run_interruptibly([sys.executable, "-m", *arguments], environment) == 0
 
 
 def run_shards(shards: Mapping[str, Sequence[str]]) -> int:

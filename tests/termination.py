@@ -1,8 +1,11 @@
 """Lets the test tools remove their clusters and servers when they are terminated."""
 
 import contextlib
+import os
 import signal
-from collections.abc import Iterator
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping, Sequence
 
 
 @contextlib.contextmanager
@@ -13,3 +16,32 @@ def interrupt_on_sigterm() -> Iterator[None]:
         yield
     finally:
         signal.signal(signal.SIGTERM, previous)
+
+
+def run_interruptibly(command: Sequence[str], environment: Mapping[str, str]) -> int:
+    """Run a command and return its exit code. On a stop signal, let it clean up and then raise KeyboardInterrupt.
+
+    The command has its own session, so that it gets one SIGINT whether this process, its group or both were
+    signalled. A second one would abort its cleanup.
+    """
+    numbers = [signal.SIGINT, signal.SIGTERM]
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup ignores it.
+        numbers.append(signal.SIGHUP)
+
+    def interrupt_once(*_: object) -> None:
+        for number in numbers:
+            signal.signal(number, signal.SIG_IGN)
+        raise KeyboardInterrupt
+
+    with contextlib.ExitStack() as handlers:
+        for number in numbers:
+            handlers.callback(signal.signal, number, signal.signal(number, interrupt_once))
+        process = subprocess.Popen(command, env=environment, start_new_session=True)
+        try:
+            return process.wait()
+        except KeyboardInterrupt:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGINT)
+            print(f"Waiting for the cleanup. To abort it: kill -KILL -- -{process.pid}", file=sys.stderr)
+            process.wait()
+            raise

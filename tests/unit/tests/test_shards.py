@@ -85,18 +85,20 @@ SLOW_CLEANUP = """
 import time
 try:
     print("ready", flush=True)
-    time.sleep(60)
-finally:
+    time.sleep(20)
+except KeyboardInterrupt:
     time.sleep(1)  # longer than subprocess waits for an interrupted child
     print("cleaned up")
 """
 
 
-def test_an_interrupted_shard_finishes_its_cleanup(tmp_path: Path) -> None:
+@pytest.mark.parametrize("send", [os.kill, os.killpg])
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+def test_an_interrupted_shard_finishes_its_cleanup(tmp_path: Path, send, number) -> None:
     (tmp_path / "slow_cleanup.py").write_text(SLOW_CLEANUP)
-    # A background job inherits SIGINT as ignored.
+    # A script's background job inherits SIGINT as ignored, and these tests may run under nohup.
     code = (
-        "import signal; signal.signal(signal.SIGINT, signal.default_int_handler);"
+        "import signal; signal.signal(signal.SIGINT, signal.SIG_IGN); signal.signal(signal.SIGHUP, signal.SIG_DFL);"
         "from tests import shards; shards.run_shards({'slow': ['slow_cleanup'], 'next': ['__hello__']})"
     )
     with subprocess.Popen(
@@ -108,6 +110,6 @@ def test_an_interrupted_shard_finishes_its_cleanup(tmp_path: Path) -> None:
         start_new_session=True,
     ) as runner:
         assert "ready\n" in runner.stdout
-        os.killpg(runner.pid, signal.SIGINT)
+        send(runner.pid, number)
         assert runner.stdout.read() == "cleaned up\n"
     assert runner.returncode != 0
