@@ -30,6 +30,7 @@ async def record(peer: Server, seed: int, requests: int, path: Path) -> None:
     schemas, resources = await discover(peer)
     weights = [math.sqrt(len(item.paths)) * (1 if item.is_stored else 0.2) for item in resources]
     partial = path.with_suffix(".partial")
+    path.parent.mkdir(parents=True, exist_ok=True)
     with partial.open("w", encoding="utf-8") as file:
         for index, (resource, weight) in enumerate(zip(resources, weights, strict=True)):
             if resource.is_stored:
@@ -123,7 +124,7 @@ def main() -> int:
     parser.add_argument("program", metavar="KUBE_APISERVER", help="path of upstream's binary")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--requests", type=int, default=22_000, help="number of requests to generate")
-    parser.add_argument("--recordings", type=Path, help="existing directory that caches upstream's responses")
+    parser.add_argument("--recordings", type=Path, help="directory that caches upstream's responses")
     parser.add_argument("--only", nargs="+", metavar="NAME", help="replay only these kinds or case IDs")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:

@@ -16,6 +16,7 @@
   patterns:
   - 'Pod \w+/resize 422\|422 only upstream rejects (spec\.resources\.claims|spec\.volumes|spec\.ephemeralContainers|\S+Probe|\S+\.securityContext\.|spec = [^<]*QOS Class|\[\] = [^<]*pod-level)'
   - '^1\.34 Pod \w+/resize 422\|422 only Argosy rejects spec\.(c|initC|ephemeralC)ontainers.* <- .*"initContainers"'
+  - 'Pod \w+/resize 422\|422 only upstream rejects spec\.containers\[\]\.env\[\].* <- .*"initContainers"'
 - documented: A few errors name the field differently
   patterns:
   - 'Event \S+ 422\|422 only \w+ rejects reporting(Component|Controller) '
@@ -47,6 +48,7 @@
   - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
   - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
   - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
+  - 'HorizontalPodAutoscaler replace/status object \S+f:currentMetrics = .* <- .*"matchLabels": \{\}'
 - documented: Some empty lists are returned as `[]`
   patterns:
   - 'object \S*\.(podFailurePolicy\.rules|status\.currentMetrics) = \[\] \| "\(absent\)"'
@@ -59,6 +61,7 @@
   - 'object \.metadata\.managedFields[^<]*f:(lastPhaseTransitionTime|containerStatuses).* <- .*05\.5\+01:00'
   - 'only upstream rejects (status\.\w+Time|spec|spec\.template) = .* <- .*05\.5\+01:00'
   - 'object \.status\.lastPhaseTransitionTime = "\(now\)" \| "2026-01-02T02:04:05Z"'
+  - ' CronJob replace/ object \.metadata\.generation = .* <- .*05\.5\+01:00'
 - documented: Reviews have no `managedFields`
   patterns:
   - 'Review \S+ object \.metadata\.managedFields = '
@@ -85,7 +88,7 @@
 - documented: is rejected if it sets `deletionTimestamp`
   patterns:
   - 'PriorityLevelConfiguration \w+/status \S+ only Argosy rejects metadata\.(deletion|uid)'
-  - '(ServiceCIDR|ResourceClaim) \w+/status \S+ only Argosy rejects metadata\.deletionTimestamp '
+  - '(ServiceCIDR|ResourceClaim|ValidatingAdmissionPolicy) \w+/status \S+ only Argosy rejects metadata\.deletionTimestamp '
 - documented: Ownership can differ for fields that a write drops or ignores
   patterns:
   - '^1\.34 ResourceClaim \w+/status object \.metadata\.managedFields[^<]*f:metadata'
@@ -95,12 +98,14 @@
   - 'object \.metadata\.managedFields\S+f:volumes.*f:image'
   - 'object \.metadata\.managedFields\S+f:projected\.f:sources = .* <- .*(clusterTrustBundle|podCertificate)'
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
+  - 'ServiceCIDR replace/ object \S+peers/Update/status = .* \| "\(absent\)" <- .*"conditions"'
 - documented: for values that upstream serializes with a `null`
   patterns:
   - ' apply/\w* object \S+peers/Update\S*(f:dataSourceRef = "\(absent\)" \| \{"f:apiGroup": \{\}\}|f:requestMappings = "\(absent\)")'
   - ' apply/\w* object \.metadata\.managedFields\.peers/Update\S* = .* \| "\(absent\)" <- .*"(conditions|resource|terminated|running|dataSource\w*|volumeClaimTemplates)": '
   - '^1\.34 ResourceSlice json/ object \S+f:devices = "\(absent\)" .*"remove", "path": "/spec/devices"'
   - ' Job \w+/status object \S+peers/Update/status\.f:status\.f:conditions = \{\} \| "\(absent\)"'
+  - ' CronJob apply/ object \S+peers/Update\S+f:podFailurePolicy\S+ = \{\} \| "\(absent\)" <- .*"rules": \[\]'
 - documented: 'there is no `creationTimestamp: null`'
   patterns:
   - '^1\.33 \S+ \S+ object \.metadata\.managedFields.*(f:creationTimestamp|emplate\.f:metadata(\.\.)? = )'
@@ -162,6 +167,7 @@
   - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"ipFamilies": \["IPv6"|"nodePort": (?!3000[56]\b|0))'
   - ' Service (update|merge|strategic)/ 422\|422 only Argosy rejects .* <- .*"selector": \{"[^}]*x{254}'
   - ' Service replace/ 422\|422 only Argosy rejects spec\.selector .* <- .*"clusterIP": "None"'
+  - ' Service \S+ 422\|422 only \w+ rejects spec\.(ipFamilyPolicy|clusterIPs) .* <- .*"clusterIPs": \["[\d.]+", "[\d.]+"\]'
 - documented: An update that omits `ipFamilies` is checked with the stored ones
   patterns:
   - ' Service replace/ 422\|422 only Argosy rejects spec\.ipFamilies\[\] = [^<]*not configured on this cluster <- (?!.*"ipFamilies": \[")'
@@ -178,6 +184,8 @@
   - '^1\.3[34] \w+ apply/ object \S+\.affinity\.\w+ = \{\} \| "\(absent\)" <- (?!.*"affinity")'
   - '^1\.3[34] \w+ replace/ object \S+f:affinity = "\(absent\)" \| \{"f:\w+ffinity": \{\}\} <- (?!.*"affinity")'
   - '^1\.3[34] Job apply/status object \.status\.uncountedTerminatedPods = \{\} \| "\(absent\)"'
+  - '^1\.3[34] \w+ apply/ object \S+\.lifecycle = \{\} \| "\(absent\)" <- (?!.*"lifecycle")'
+  - '^1\.3[34] VolumeAttachment apply/status object \.status\.(at|de)tachError = \{\} \| "\(absent\)"'
 - documented: Every map of quantities is rounded up
   patterns:
   - 'Pod \w+/status object \.metadata\.managedFields[^<]*ontainerStatuses.* <- .*"0\.0001"'
@@ -212,9 +220,28 @@
   patterns:
   - '^1\.33 Pod \S+ object \.metadata\.annotations\S* = "\(absent\)" \| \S+container\.apparmor\.security'
   - '^1\.33 Pod \S+ \S+ only upstream rejects \S+ = [^<]*may not remove or update AppArmor annotations'
+  - '^1\.33 Pod (?!dry-run|create)\w+/ 422\|422 only upstream rejects \S+ = \S+container\.apparmor[^<]*container not found <- (?!.*container\.apparmor)'
 - documented: So may a pod update with several errors
   patterns:
   - 'Pod \w+/ 422\|422 only Argosy rejects spec = [^<]*may not change fields.* <- .*activeDeadlineSeconds(", "value)?": -'
   - '^1\.33 Pod \w+/resize 422\|422 only Argosy rejects \S+ = [^<]*limits cannot be added.* <- .*"restartPolicy": "Never"'
   - '^1\.34 Pod \w+/resize 422\|422 only Argosy rejects spec = [^<]*without support for resize'
   - 'Pod \w+/ephemeralcontainers 422\|422 only upstream rejects metadata\.deletionGracePeriodSeconds '
+- documented: does not affect its QoS class
+  patterns:
+  - ' Pod (dry-run|create)/ object \.status\.qosClass = "\w+" \| "BestEffort" <- .*"resources": \{\}'
+- documented: If container statuses repeat a name
+  patterns:
+  - ' Pod \w+/status 200\|422 only upstream rejects status\.(\w+)\[\]\.state = [^<]*non-terminated state <- .*"\1": \[[^]]*("name": "\w+")[^]]*\2'
+- documented: is rejected inside `allOf`
+  patterns:
+  - 'CustomResourceDefinition \S+ \S+ only Argosy rejects \S+\.externalDocs = [^<]*to be structural'
+- documented: also reports the addresses of the old type
+  patterns:
+  - ' EndpointSlice (?!dry-run|create)\w+/ 422\|422 only Argosy rejects endpoints\[\]\.addresses = [^<]*must be an IPv\d address <- \{"addressType"'
+- documented: an `eventTime` equal to `deprecatedFirstTimestamp`
+  patterns:
+  - ' Event \S+ 422\|422 only Argosy rejects eventTime = [^<]*null: field is immutable <- .*deprecatedFirstTimestamp'
+- documented: A PDB with an invalid spec also reports
+  patterns:
+  - ' PodDisruptionBudget (dry-run|create)/ 422\|422 only Argosy rejects metadata\.finalizers '
