@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from argosy.base.errors import UserError
@@ -42,15 +42,15 @@ def build_container(config: cluster.ClusterConfig, node: cluster.NodeConfig, *, 
     }
 
 
-def build_network(config: cluster.ClusterConfig) -> dict[str, Any]:
-    """Return what `docker network inspect kind` prints for a cluster's LAN.
+def build_network(config: cluster.ClusterConfig, running: Collection[str]) -> dict[str, Any]:
+    """Return what `docker network inspect kind` prints for a cluster's LAN and its running nodes.
 
     It has no gateway, because scripts use that address to reach the host, and the LAN's gateway is not the host.
     """
     has_ipv6 = IPV6 in config.ip_families
     # The fourth group is written out, because scripts copy the first four.
     ipv6_subnet = lan_ipv6_cidr(config.lan).replace("::/48", f":0::/{IPV6_LINK_PREFIX_BITS}")
-    addresses = {node.name: _addresses(config, node) for node in config.nodes}
+    addresses = {node.name: _addresses(config, node) for node in config.nodes if node.name in running}
     return {
         "Name": NETWORK_NAME,
         "Id": NETWORK_NAME,
@@ -77,7 +77,7 @@ def _describe_clusters() -> dict[str, Any]:
         if not config.is_on_lan:
             continue
         running = cluster_nodes.node_pids(layout) if launch.is_running(layout) else {}
-        networks[name] = build_network(config)
+        networks[name] = build_network(config, running)
         for node in config.nodes:
             containers[node.name] = build_container(config, node, pid=running.get(node.name, 0))
     return {"networks": networks, "containers": containers}

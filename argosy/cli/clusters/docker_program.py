@@ -127,6 +127,11 @@ def _join_network(arguments: Sequence[str], docker: Path, objects_program: Seque
     return subprocess.run([*objects_program, "connect", containers], stdin=subprocess.DEVNULL, check=False).returncode
 
 
+def _read_statuses(objects_program: Sequence[str]) -> dict[str, str]:
+    containers = docker_inspect.describe_clusters(objects_program)["containers"]
+    return {name: container["State"]["Status"] for name, container in containers.items()}
+
+
 def _run_on_objects(arguments: Sequence[str], docker: Path | None, objects_program: Sequence[str]) -> int | None:
     """Run a command on the nodes' details or network and return its exit code, or else return None."""
     try:
@@ -135,6 +140,11 @@ def _run_on_objects(arguments: Sequence[str], docker: Path | None, objects_progr
                 return docker_inspect.inspect(rest, "", objects_program)
             case ["container" | "network" as object_type, "inspect", *rest]:
                 return docker_inspect.inspect(rest, object_type, objects_program)
+            case ["ps", *rest] | ["container", "ps" | "ls" | "list", *rest]:
+                if nodes := select_nodes(rest, partial(_read_statuses, objects_program)):
+                    code = subprocess.run([docker, *arguments], check=False).returncode if docker else 0
+                    print(*nodes, sep="\n")
+                    return code
             case _ if docker and docker_network.joins_network(arguments):
                 return _join_network(arguments, docker, objects_program)
     except subprocess.CalledProcessError:  # The program has printed the reason.
@@ -147,15 +157,10 @@ def main(arguments: Sequence[str], *, sudo: bool) -> int:
     python = [*(["sudo", "env", f"PATH={os.environ.get('PATH', os.defpath)}"] if sudo else [])]
     python += [sys.executable, "-P", "-m"]
     argosy, docker = [*python, "argosy.cli"], docker_network.find_docker()
-    list_nodes = partial(_read_lines, [*python, "argosy.cli.clusters.kind_program", "get", "nodes", "--all-clusters"])
     words = list(arguments[1:] if arguments and arguments[0] == "container" else arguments)
     if (command := translate(words)) is not None and (cluster := _find_cluster(argosy, command.node)):
         return _run_in_node(argosy, cluster, command)
     if (code := _run_on_objects(arguments, docker, [*python, "argosy.cli.clusters.docker_objects"])) is not None:
-        return code
-    if words[:1] in (["ps"], ["ls"]) and (nodes := select_nodes(words[1:], list_nodes)):
-        code = subprocess.run([docker, *arguments], check=False).returncode if docker else 0
-        print(*nodes, sep="\n")
         return code
     if docker is not None:
         _replace_process([str(docker), *arguments])

@@ -6,7 +6,7 @@ The library's are in pkg/cluster/internal/providers/docker. ko uses them to load
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from argosy.cli.clusters.flag_parser import FlagParser
@@ -19,9 +19,10 @@ NAME_FORMATS: Final = ("{{.Names}}", "{{.ID}}")
 NETWORK_NAME: Final = "kind"
 
 
-def select_nodes(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str]]) -> list[str]:
+def select_nodes(arguments: Sequence[str], read_statuses: Callable[[], Mapping[str, str]]) -> list[str]:
     """Return the nodes to add to the output of `docker ps` with these flags.
 
+    `read_statuses` returns each node's status, which is `running` or `exited`.
     A query without a filter for names or labels gets none, because cleanup scripts remove whatever it prints.
     """
     parser = FlagParser()
@@ -34,13 +35,17 @@ def select_nodes(arguments: Sequence[str], list_nodes: Callable[[], Sequence[str
         names = [re.compile(each.removeprefix("name=")) for each in given.filter if each.startswith("name=")]
     except (ValueError, re.error):
         return []
-    others = {each for each in given.filter if not each.startswith("name=") and each != "status=running"}
+    others = {each for each in given.filter if not each.startswith(("name=", "status="))}
+    statuses = {each.removeprefix("status=") for each in given.filter if each.startswith("status=")}
+    if not statuses:  # In Docker, a status filter implies --all.
+        statuses = {"running", "exited"} if given.all else {"running"}
     if not (names or others) or not (given.quiet or given.format.replace(" ", "") in NAME_FORMATS):
         return []
     return [
         node
-        for node in list_nodes()
-        if others <= _label_filters(node)
+        for node, status in read_statuses().items()
+        if status in statuses
+        and others <= _label_filters(node)
         and (not names or any(n.search(node) or n.search(f"/{node}") for n in names))
     ]
 

@@ -162,6 +162,18 @@ def test_internal_kubeconfig_is_exported_and_works(job: Job) -> None:
     assert run_script(job, "kubectl --kubeconfig inside get --raw /readyz") == "ok"
 
 
+def test_docker_reports_a_crashed_node_as_exited(job: Job) -> None:
+    docker = "PATH=$PWD/empty:$PATH tools/docker"
+    run_script(job, f"argosy node crash {NODE}")
+    try:
+        assert run_script(job, f"{docker} ps -qf name={NODE}") == ""
+        assert run_script(job, f"{docker} ps -qf name={NODE} -f status=exited") == f"{NODE}\n"
+        assert NODE not in run_script(job, f"{docker} network inspect kind")
+    finally:
+        run_script(job, f"argosy node start {NODE}")
+    assert run_script(job, f"{docker} ps -qf name={NODE} -f status=running") == f"{NODE}\n"
+
+
 def test_a_failed_job_has_the_logs_and_leaves_nothing(job: Job) -> None:
     """This test must run last, because it ends the shared job."""
     done = job.action("post", "failure")

@@ -23,7 +23,7 @@ CONFIG = ClusterConfig(
     service_cidr="10.96.0.0/16,fd00:10:96::/112",
 )
 OBJECTS = {
-    "networks": {"a.b": docker_objects.build_network(CONFIG)},
+    "networks": {"a.b": docker_objects.build_network(CONFIG, [NODE.name])},
     "containers": {NODE.name: docker_objects.build_container(CONFIG, NODE, pid=7)},
 }
 NETWORK = {"Containers": {"1": {"Name": "registry"}, "2": {"Name": "kind-worker"}}}
@@ -41,7 +41,7 @@ DOCKER = f"""case "$*" in
 esac"""
 SUDO = f"""shift 6; case $1,$2 in
     describe,) echo '{json.dumps(OBJECTS)}' ;;
-    *,list | *,nodes) echo a.b-worker2 ;;
+    *,list) echo a.b-worker2 ;;
     *) echo "$@"; cat ;;
 esac"""
 
@@ -87,6 +87,7 @@ def test_other_commands_are_not_translated(line: str) -> None:
         ("exec a.b-worker cat", 3, "real exec a.b-worker cat\n"),
         ("ps -qf name=a.b", 3, "real ps -qf name=a.b\na.b-worker2\n"),
         ("""inspect -f '{{ index .Config.Labels "io.x-k8s.kind.role"}}' a.b-worker2""", 0, "worker\n"),
+        ("container list -qf name=a.b", 3, "real container list -qf name=a.b\na.b-worker2\n"),
         ("inspect a.b-worker2 other", 3, "real inspect a.b-worker2 other\n"),
         ("network inspect a.b-worker2", 3, "real network inspect a.b-worker2\n"),
         ("container inspect kind", 3, "real container inspect kind\n"),

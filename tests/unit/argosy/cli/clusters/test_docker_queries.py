@@ -21,4 +21,19 @@ NODES = ["a-control-plane", "a-worker", "ab-worker2"]
     ],
 )
 def test_filters_select_nodes(flags: str, expected: list[str]) -> None:
-    assert select_nodes(flags.split(), lambda: NODES) == expected
+    assert select_nodes(flags.split(), lambda: dict.fromkeys(NODES, "running")) == expected
+
+
+@pytest.mark.parametrize(
+    ("flags", "expected"),
+    [
+        ("-qf name=a", NODES[:1]),
+        ("-aqf name=a", NODES[:2]),
+        ("-aqf name=a -f status=running", NODES[:1]),
+        ("-qf name=a -f status=exited", NODES[1:2]),
+        ("-qf name=a -f status=exited -f status=running", NODES[:2]),
+        ("-aqf status=exited", []),
+    ],
+)
+def test_a_stopped_node_is_listed_only_on_request(flags: str, expected: list[str]) -> None:
+    assert select_nodes(flags.split(), lambda: {NODES[0]: "running", NODES[1]: "exited"}) == expected
