@@ -171,7 +171,7 @@ def validate_ephemeral_update(new: JsonObject, old: JsonObject) -> list[FieldErr
 def _check_transitions(new: JsonObject, old: JsonObject, spec: JsonObject, group: str) -> list[FieldError]:
     """Reject moving a terminated container that must not restart back to a non-terminated state."""
     field = f"{group[:-1]}Statuses"
-    now = {item.get("name"): item for item in new.get(field) or ()}
+    alive = {item.get("name") for item in new.get(field) or () if (item.get("state") or {}).get("terminated") is None}
     containers = {item["name"]: item for item in spec.get(group) or ()}
     errors: list[FieldError] = []
     for index, before in enumerate(old.get(field) or ()):
@@ -184,8 +184,7 @@ def _check_transitions(new: JsonObject, old: JsonObject, spec: JsonObject, group
             should_restart(spec, container, code) or (code != 0 and spec.get("restartPolicy") == "OnFailure")
         ):
             continue
-        after = now.get(before.get("name"))
-        if after is not None and (after.get("state") or {}).get("terminated") is None:
+        if before.get("name") in alive:
             path = f"status.{field}[{index}].state"
             errors.append(forbidden_field(path, "may not be transitioned to non-terminated state"))
     return errors

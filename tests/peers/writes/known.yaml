@@ -230,12 +230,6 @@
 - documented: does not affect its QoS class
   patterns:
   - ' Pod (dry-run|create)/ object \.status\.qosClass = "\w+" \| "BestEffort" <- .*"resources": \{\}'
-- documented: If container statuses repeat a name
-  patterns:
-  - ' Pod \w+/status 200\|422 only upstream rejects status\.(\w+)\[\]\.state = [^<]*non-terminated state <- .*"\1": \[[^]]*("name": "\w+")[^]]*\2'
-- documented: is rejected inside `allOf`
-  patterns:
-  - 'CustomResourceDefinition \S+ \S+ only Argosy rejects \S+\.externalDocs = [^<]*to be structural'
 - documented: also reports the addresses of the old type
   patterns:
   - ' EndpointSlice (?!dry-run|create)\w+/ 422\|422 only Argosy rejects endpoints\[\]\.addresses = [^<]*must be an IPv\d address <- \{"addressType"'

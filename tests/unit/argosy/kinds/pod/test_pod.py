@@ -465,6 +465,13 @@ def rule(action: str, code: int) -> JsonObject:
     return {"action": action, "exitCodes": {"operator": "In", "values": [code]}}
 
 
+def test_a_repeated_status_cannot_hide_a_restart() -> None:
+    ended = {"name": "c", "state": {"terminated": {"exitCode": 0}}}
+    old = {"spec": {"restartPolicy": "Never"}, "status": {"containerStatuses": [ended]}}
+    new = {**old, "status": {"containerStatuses": [{"name": "c", "state": {"running": {}}}, ended]}}
+    assert [error.field for error in POD.validate_status_update(new, old)] == ["status.containerStatuses[0].state"]
+
+
 def test_status_rules() -> None:
     ended = {"name": "c", "state": {"terminated": {"exitCode": 0}}}
     old = {"spec": {"restartPolicy": "Never"}, "status": {"containerStatuses": [ended], "qosClass": "Burstable"}}

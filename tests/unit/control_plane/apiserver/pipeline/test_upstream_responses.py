@@ -55,6 +55,7 @@ CASES = [
     (CRDS, crd({"uniqueItems": True}, conversion={}), 422, {"spec.conversion.strategy", f"{SCHEMA}.uniqueItems"}),
     (CRDS, crd(CONSTRAINT), 422, {f"{SCHEMA}.properties[a]"}),
     (CRDS, crd(CONSTRAINT | {"properties": {"a": {"type": "string"}}}), 201, set()),
+    (CRDS, crd({"oneOf": [{"externalDocs": {"url": "https://example.com"}}]}), 201, set()),
     (CRDS, crd({"additionalProperties": []}), 400, set()),
     (CRDS, crd({}, status=True), 400, set()),
     (PODS, owned_pod("a/v1"), 201, set()),
