@@ -36,3 +36,15 @@ def test_the_manual_lists_every_known_difference():
     assert [known.documented for known in KNOWN if known.documented not in manual] == []
     assert find_known("1.34 Binding dry-run/ 422|500 = a | b <- {}")
     assert not find_known("1.34 Pod create/ 201|422 only upstream rejects spec.a = spec.a: Required value <- {}")
+
+
+def test_only_the_pods_own_empty_resources_explain_its_qos_class() -> None:
+    line = '1.34 Pod create/ object .status.qosClass = "Burstable" | "BestEffort" <- '
+    assert find_known(line + '{"spec": {"containers": [{"name": "a"}], "resources": {}}}')
+    assert not find_known(line + '{"spec": {"containers": [{"name": "a", "resources": {}}]}}')
+
+
+def test_only_an_invalid_spec_explains_a_pdbs_rejected_finalizers() -> None:
+    line = "1.33 PodDisruptionBudget create/ 422|422 only Argosy rejects metadata.finalizers = Invalid value <- "
+    assert find_known(line + '{"spec": {"minAvailable": "web"}}')
+    assert not find_known(line + '{"spec": {"minAvailable": "50%"}}')

@@ -229,7 +229,8 @@
   - 'Pod \w+/ephemeralcontainers 422\|422 only upstream rejects metadata\.deletionGracePeriodSeconds '
 - documented: does not affect its QoS class
   patterns:
-  - ' Pod (dry-run|create)/ object \.status\.qosClass = "\w+" \| "BestEffort" <- .*"resources": \{\}'
+  # A container's field is followed by the bracket that ends the list of containers.
+  - '^1\.34 Pod (dry-run|create)/ object \.status\.qosClass = "\w+" \| "BestEffort" <- .*"resources": \{\}[^]]*$'
 - documented: also reports the addresses of the old type
   patterns:
   - ' EndpointSlice (?!dry-run|create)\w+/ 422\|422 only Argosy rejects endpoints\[\]\.addresses = [^<]*must be an IPv\d address <- \{"addressType"'
@@ -238,4 +239,4 @@
   - ' Event \S+ 422\|422 only Argosy rejects eventTime = [^<]*null: field is immutable <- .*deprecatedFirstTimestamp'
 - documented: A PDB with an invalid spec also reports
   patterns:
-  - ' PodDisruptionBudget (dry-run|create)/ 422\|422 only Argosy rejects metadata\.finalizers '
+  - ' PodDisruptionBudget (dry-run|create)/ 422\|422 only Argosy rejects metadata\.finalizers .* <- .*"(minAvailable|maxUnavailable)": (-|"[^"%]*")'
