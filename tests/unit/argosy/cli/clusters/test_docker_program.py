@@ -52,6 +52,20 @@ def write_program(path: Path, script: str) -> None:
     path.chmod(0o755)
 
 
+def run_docker(line: str, directory: Path, sudo: str = SUDO) -> subprocess.CompletedProcess[str]:
+    kind_shim(directory / "shim", sudo=True, docker=True)
+    write_program(directory / "real/docker", DOCKER)
+    write_program(directory / "real/sudo", sudo)
+    return subprocess.run(
+        ["docker", *shlex.split(line)],
+        env={"PATH": f"{directory}/shim:{directory}/real:{os.defpath}"},
+        input="input",
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -104,18 +118,14 @@ def test_other_commands_are_not_translated(line: str) -> None:
     ],
 )
 def test_only_commands_for_nodes_reach_argosy(line: str, code: int, printed: str, tmp_path: Path) -> None:
-    kind_shim(tmp_path / "shim", sudo=True, docker=True)
-    write_program(tmp_path / "real/docker", DOCKER)
-    write_program(tmp_path / "real/sudo", SUDO)
-    done = subprocess.run(
-        ["docker", *shlex.split(line)],
-        env={"PATH": f"{tmp_path}/shim:{tmp_path}/real:{os.defpath}"},
-        input="input",
-        capture_output=True,
-        text=True,
-        check=False,
-    )
+    done = run_docker(line, tmp_path)
     assert (done.returncode, (done.stdout + done.stderr).endswith(printed)) == (code, True), done
+
+
+@pytest.mark.parametrize("line", ["ps -qf name=a.b", "inspect a.b-worker2", "network connect kind registry"])
+def test_a_command_fails_if_the_clusters_cannot_be_read(line: str, tmp_path: Path) -> None:
+    done = run_docker(line, tmp_path, sudo="echo denied >&2; exit 5")
+    assert (done.returncode, done.stdout, done.stderr) == (1, "", "denied\n")
 
 
 def test_a_real_docker_is_never_replaced(tmp_path: Path) -> None:
