@@ -9,22 +9,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 
 @contextlib.contextmanager
-def interrupt_on_sigterm() -> Iterator[None]:
-    """Raise KeyboardInterrupt on SIGTERM, which would otherwise end the process without running `finally` blocks."""
-    previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGTERM, previous)
+def interrupt_on_termination(*other_signals: signal.Signals) -> Iterator[None]:
+    """Raise KeyboardInterrupt on SIGTERM or SIGHUP, which would end the process without running `finally` blocks.
 
-
-def run_interruptibly(command: Sequence[str], environment: Mapping[str, str]) -> int:
-    """Run a command and return its exit code. On a stop signal, let it clean up and then raise KeyboardInterrupt.
-
-    The command has its own session, so that it gets one SIGINT whether this process, its group or both were
-    signalled. A second one would abort its cleanup.
+    Only the first signal counts. `timeout` and a closing terminal can send a second, which would abort the cleanup.
     """
-    numbers = [signal.SIGINT, signal.SIGTERM]
+    numbers = [signal.SIGTERM, *other_signals]
     if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup ignores it.
         numbers.append(signal.SIGHUP)
 
@@ -36,6 +26,16 @@ def run_interruptibly(command: Sequence[str], environment: Mapping[str, str]) ->
     with contextlib.ExitStack() as handlers:
         for number in numbers:
             handlers.callback(signal.signal, number, signal.signal(number, interrupt_once))
+        yield
+
+
+def run_interruptibly(command: Sequence[str], environment: Mapping[str, str]) -> int:
+    """Run a command and return its exit code. On a stop signal, let it clean up and then raise KeyboardInterrupt.
+
+    The command has its own session, so that it gets one SIGINT whether this process, its group or both were
+    signalled. A second one would abort its cleanup.
+    """
+    with interrupt_on_termination(signal.SIGINT):
         process = subprocess.Popen(command, env=environment, start_new_session=True)
         try:
             return process.wait()

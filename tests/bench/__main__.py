@@ -43,7 +43,7 @@ import traceback
 from argosy.testing import CommandFailed
 from tests.bench.bench import Bench, CannotMeasure
 from tests.bench.table import Table, machine_info
-from tests.termination import interrupt_on_sigterm
+from tests.termination import interrupt_on_termination
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
@@ -54,7 +54,7 @@ NAMES = (
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")
 
 
-@interrupt_on_sigterm()
+@interrupt_on_termination()
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__.partition("\n")[0])
     parser.add_argument(

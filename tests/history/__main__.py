@@ -14,10 +14,10 @@ import traceback
 from pathlib import Path
 
 from tests.history.play import run_seed
-from tests.termination import interrupt_on_sigterm
+from tests.termination import interrupt_on_termination
 
 
-@interrupt_on_sigterm()
+@interrupt_on_termination()
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seeds")

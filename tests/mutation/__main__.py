@@ -24,7 +24,7 @@ import coverage
 import pytest
 
 from tests.mutation.mutants import Mutant, draw_sample
-from tests.termination import interrupt_on_sigterm
+from tests.termination import interrupt_on_termination
 
 SPARE_S = 30.0
 """A mutant hangs if its tests take this much longer than all tests did in the first run."""
@@ -78,7 +78,7 @@ def run_in_child(work: Callable[..., None], *arguments: object, timeout_s: float
     child.start()
     os.setpgid(child.pid, child.pid)
     try:
-        with interrupt_on_sigterm():  # The tests in the child must not inherit the handler.
+        with interrupt_on_termination():  # The tests in the child must not inherit the handler.
             child.join(timeout_s)
         return child.exitcode
     finally:

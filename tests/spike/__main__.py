@@ -32,7 +32,7 @@ from tests.spike.picture import svg, text
 from tests.spike.simulated import simulate
 from tests.spike.strategies import QueueScaling, ScalingStrategy, Skipped, all_strategies
 from tests.spike.timeline import comparison
-from tests.termination import interrupt_on_sigterm
+from tests.termination import interrupt_on_termination
 
 
 @contextlib.contextmanager
@@ -106,7 +106,7 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-@interrupt_on_sigterm()
+@interrupt_on_termination()
 def main() -> int:
     options = parse_options()
     ways = [way for way in all_strategies() if not options.names or way.name in options.names]

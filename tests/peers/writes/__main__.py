@@ -22,7 +22,7 @@ from tests.peers.writes import servers
 from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
 from tests.peers.writes.differences import compare, list_leaves
 from tests.peers.writes.known import KnownDifference, find_known
-from tests.termination import interrupt_on_sigterm
+from tests.termination import interrupt_on_termination
 
 
 async def record(peer: Server, seed: int, requests: int, path: Path) -> None:
@@ -118,7 +118,7 @@ async def run(options: argparse.Namespace, directory: Path) -> int:
     return 1 if report.outcomes["unlisted"] else 0
 
 
-@interrupt_on_sigterm()
+@interrupt_on_termination()
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.peers.writes", description=__doc__)
     parser.add_argument("program", metavar="KUBE_APISERVER", help="path of upstream's binary")

@@ -37,3 +37,34 @@ def test_sigterm_runs_cleanup_and_fails(tool, step, arguments, tmp_path, monkeyp
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert "cleaned up" in result.stdout, result.stderr
     assert result.returncode != 0
+
+
+TOOL = """
+import signal
+from tests.termination import interrupt_on_termination
+
+signal.signal(signal.SIGHUP, signal.{hangup})
+with interrupt_on_termination():
+    try:
+        signal.raise_signal(signal.{name})
+        print("finished", flush=True)
+    finally:
+        signal.raise_signal(signal.{name})
+        print("cleaned up", flush=True)
+"""
+
+
+def signal_tool_twice(name: str, hangup: str = "SIG_DFL") -> tuple[bool, str]:
+    """Signal a tool during its work and its cleanup, and return whether it succeeded and what it printed."""
+    command = [sys.executable, "-c", TOOL.format(name=name, hangup=hangup)]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    return done.returncode == 0, done.stdout
+
+
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGHUP"])
+def test_a_terminated_tool_cleans_up_and_fails(name: str) -> None:
+    assert signal_tool_twice(name) == (False, "cleaned up\n")
+
+
+def test_a_tool_under_nohup_survives_a_hangup() -> None:
+    assert signal_tool_twice("SIGHUP", hangup="SIG_IGN") == (True, "finished\ncleaned up\n")
