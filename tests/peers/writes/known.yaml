@@ -3,6 +3,7 @@
 - documented: Some malformed requests get a 4xx code where upstream gives 500
   patterns:
   - ' Binding \S+ 422\|500 = '
+  - ' Pod \S+ 403\|500 = [^<]*RuntimeClass "\.\.?" not found \| invalid resource name'
   - 'Service \S+ 422\|500 = .* \| duplicate nodePort'
   - 'CustomResourceDefinition apply/ 400\|500 = CustomResourceDefinition cannot be handled'
 - documented: A JSON patch that cannot be applied gets a cause that says why
@@ -15,7 +16,7 @@
 - documented: A resize that adds or removes containers
   patterns:
   - 'Pod \w+/resize 422\|422 only upstream rejects (spec\.resources\.claims|spec\.volumes|spec\.ephemeralContainers|\S+Probe|\S+\.securityContext\.|spec = [^<]*QOS Class|\[\] = [^<]*pod-level)'
-  - '^1\.34 Pod \w+/resize 422\|422 only Argosy rejects spec\.(c|initC|ephemeralC)ontainers.* <- .*"initContainers"'
+  - '^1\.34 Pod \w+/resize 422\|422 only Argosy rejects spec\.(c|initC|ephemeralC)ontainers.* <- .*("|"/spec/)initContainers"'
   - 'Pod \w+/resize 422\|422 only upstream rejects spec\.containers\[\]\.env\[\].* <- .*"initContainers"'
 - documented: A few errors name the field differently
   patterns:
@@ -42,7 +43,7 @@
   - 'CustomResourceDefinition \S+ 20[01]\|422 .*allowed at the root of the schema.* <- .*"(patternProperties|definitions|enum|x-kubernetes-list-map-keys)": (\{\}|\[\])'
   - 'StatefulSet \S+ object \.metadata\.managedFields\S+f:volumeClaimTemplates = .* <- .*"annotations": \{\}'
   - 'CSINode \S+ 200\|422 only upstream rejects spec\.drivers = .*immutable <- .*"allocatable": \{\}'
-  - 'Event \S+ 200\|422 only upstream rejects related = [^<]*immutable <- \{"related": (null|\{\})'
+  - 'Event \S+ (200|422)\|422 only upstream rejects related = [^<]*immutable <- \{"related": (null|\{\})'
   - 'LimitRange \S+ object \.metadata\.managedFields\S+ = \{"f:spec": \{"f:limits".* <- .*"limits": \[\]'
   - 'ResourceClaim\w* \S+ object \.metadata\.managedFields = "\(absent\)".* <- .*"devices": \{"requests": \[\]\}'
   - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
@@ -88,7 +89,7 @@
 - documented: is rejected if it sets `deletionTimestamp`
   patterns:
   - 'PriorityLevelConfiguration \w+/status \S+ only Argosy rejects metadata\.(deletion|uid)'
-  - '(ServiceCIDR|ResourceClaim|ValidatingAdmissionPolicy) \w+/status \S+ only Argosy rejects metadata\.deletionTimestamp '
+  - '(Pod|ServiceCIDR|ResourceClaim|ValidatingAdmissionPolicy) \w+/status \S+ only Argosy rejects metadata\.deletionTimestamp '
 - documented: Ownership can differ for fields that a write drops or ignores
   patterns:
   - '^1\.34 ResourceClaim \w+/status object \.metadata\.managedFields[^<]*f:metadata'
@@ -164,10 +165,13 @@
 - documented: A Service is validated before its IP families and node ports are assigned
   patterns:
   - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(not configured (for dual-stack|on this cluster)|nodePort: Duplicate value|not in the valid range)'
-  - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"ipFamilies": \["IPv6"|"nodePort": (?!3000[56]\b|0))'
+  - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"ipFamilyPolicy": ""|"ipFamilies": \["IPv6"|"nodePort": (?!3000[56]\b|0))'
   - ' Service (update|merge|strategic)/ 422\|422 only Argosy rejects .* <- .*"selector": \{"[^}]*x{254}'
   - ' Service replace/ 422\|422 only Argosy rejects spec\.selector .* <- .*"clusterIP": "None"'
-  - ' Service \S+ 422\|422 only \w+ rejects spec\.(ipFamilyPolicy|clusterIPs) .* <- .*"clusterIPs": \["[\d.]+", "[\d.]+"\]'
+  - ' Service \S+ 422\|422 only \w+ rejects spec\.(ipFamilyPolicy|clusterIPs|healthCheckNodePort) .* <- .*"clusterIPs": \["[\d.]+", "[\d.]+"\]'
+  # For a headless Service that was stored with two IP families, upstream reports only the unconfigured family.
+  - ' Service json/ 422\|422 only Argosy rejects spec\.(ports = \S+ Required|clusterIPs\[\] = [^<]*may not change).* <- \[\{"op": "replace", "path": "/spec/clusterIP"'
+  - ' Service strategic/ 422\|422 only Argosy rejects spec\.(ports = \S+ Required|type = \S+ Unsupported).* <- .*"type": "Other"'
 - documented: An update that omits `ipFamilies` is checked with the stored ones
   patterns:
   - ' Service replace/ 422\|422 only Argosy rejects spec\.ipFamilies\[\] = [^<]*not configured on this cluster <- (?!.*"ipFamilies": \[")'
@@ -233,10 +237,26 @@
   - '^1\.34 Pod (dry-run|create)/ object \.status\.qosClass = "\w+" \| "BestEffort" <- .*"resources": \{\}[^]]*$'
 - documented: also reports the addresses of the old type
   patterns:
-  - ' EndpointSlice (?!dry-run|create)\w+/ 422\|422 only Argosy rejects endpoints\[\]\.addresses = [^<]*must be an IPv\d address <- \{"addressType"'
+  - ' EndpointSlice (?!dry-run|create)\w+/ 422\|422 only Argosy rejects endpoints\[\]\.addresses = [^<]*must be an IPv\d address <- (\{"|.*"path": "/)addressType"'
 - documented: an `eventTime` equal to `deprecatedFirstTimestamp`
   patterns:
   - ' Event \S+ 422\|422 only Argosy rejects eventTime = [^<]*null: field is immutable <- .*deprecatedFirstTimestamp'
+  - ' Event \S+ 422\|422 only Argosy rejects involvedObject\.namespace = [^<]*does not match.* <- .*deprecatedFirstTimestamp'
 - documented: A PDB with an invalid spec also reports
   patterns:
   - ' PodDisruptionBudget (dry-run|create)/ 422\|422 only Argosy rejects metadata\.finalizers .* <- .*"(minAvailable|maxUnavailable)": (-|"[^"%]*")'
+- documented: does not also report a repeated IP family
+  patterns:
+  - ' ServiceCIDR \S+ 422\|422 only upstream rejects spec\.cidrs = [^<]*10\.1\.2\.3/8[^<]*one IP for each IP family'
+- documented: A TokenReview returns that metadata
+  patterns:
+  - ' TokenReview \S+ object \.metadata\.(uid|selfLink|deletionGracePeriodSeconds) = [^<]* \| "\(absent\)"'
+- documented: An update may set `ipFamilyPolicy` to an empty string
+  patterns:
+  - ' Service \S+ 200\|422 only upstream rejects spec\.ipFamilyPolicy = \S+ Unsupported value: "":'
+- documented: '`items: []` is rejected'
+  patterns:
+  - ' CustomResourceDefinition \S+ 422\|20[01] only Argosy rejects \S+\.items = [^<]*not an array <- .*"items": \[\]'
+- documented: Upstream 1.33 rejects a CronJob without it
+  patterns:
+  - '^1\.33 CronJob \S+ \S+ only upstream rejects \S+onPodConditions\[\]\.status = \S+ Required'
