@@ -164,7 +164,7 @@ def test_sigterm_ends_services_in_order(start, tmp_path: Path) -> None:
 )
 def test_an_orderly_stop_waits_for_the_pods(start, tmp_path: Path, ends, hurried, most_s, noted) -> None:
     """The kubelet is notified by SIGPWR and has a limited time, which SIGINT cuts short."""
-    told = f"echo pods >>{tmp_path}/order; exit 0" if ends else "sleep 1000 & wait"
+    told = f"echo pods >>{tmp_path}/order; exit 0" if ends else "exec sleep 1000"
     agent = f"trap '{told}' PWR; touch {tmp_path}/agent.up; while :; do sleep 0.05; done"
     last = f"trap 'echo last >>{tmp_path}/order; exit 0' TERM; touch {tmp_path}/last.up; while :; do sleep 0.05; done"
     node = start(
