@@ -248,7 +248,7 @@
 - documented: does not also report a repeated IP family
   patterns:
   - ' ServiceCIDR \S+ 422\|422 only upstream rejects spec\.cidrs = [^<]*10\.1\.2\.3/8[^<]*one IP for each IP family'
-- documented: A TokenReview returns that metadata
+- documented: A TokenReview returns a submitted `uid` and similar metadata
   patterns:
   - ' TokenReview \S+ object \.metadata\.(uid|selfLink|deletionGracePeriodSeconds) = [^<]* \| "\(absent\)"'
 - documented: An update may set `ipFamilyPolicy` to an empty string
