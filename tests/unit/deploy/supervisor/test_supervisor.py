@@ -18,10 +18,9 @@ from argosy.base.well_known import IMPORT_ROOT
 from argosy.deploy.lifecycle import cleanup, control_socket, launch, upgrade
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.machine.preflight import choose_port
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, EtcdMemberConfig
-from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.layout import Layout, translate_to_lan
 
 pytestmark = pytest.mark.root
 
@@ -74,9 +73,8 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def config(layout: Layout, checkout: Path) -> ClusterConfig:
-    found = ClusterConfig(layout.name, stores=1, port=choose_port(0, 27443))
-    cluster.save_config(found, layout)
-    return found
+    """Reserve a port and a LAN. The supervisor routes the host to its LAN, which must not be another cluster's."""
+    return launch.reserve_port(ClusterConfig(layout.name, stores=1), layout, 0, 27443)
 
 
 def processes(layout: Layout, *, memory: bool = False) -> dict[str, dict]:
@@ -129,7 +127,8 @@ def test_processes_run_in_their_namespaces_whatever_becomes_of_others(layout: La
     for process, member in (("etcd-1", "etcd-1"), ("apiserver-1", "cp-1"), ("scheduler-1", "cp-1")):
         pid, wanted = pid_of(layout, process), os.stat(layout.netns_path(member)).st_ino
         assert wait_until(lambda p=pid, w=wanted: os.stat(f"/proc/{p}/ns/net").st_ino == w, 5.0), process
-    assert netns.is_port_open(layout.netns_path("etcd-1"), "10.77.2.1", 6443), "the LAN's socket listens too"
+    address = translate_to_lan(config.lan, "10.77.2.1")
+    assert netns.is_port_open(layout.netns_path("etcd-1"), address, 6443), "the LAN's socket listens too"
     # A process that keeps failing backs off, and does not affect the others.
     eventually(lambda: processes(layout).get("dns-1", {}).get("restarts", 0) >= 2)
     found = processes(layout)
