@@ -14,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from argosy.base.processes import STATE_FIELD
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
@@ -21,6 +22,9 @@ from argosy.deploy.linux import children
 
 MAX_RESCANS: Final = 20
 """How many times to rescan for processes that were forked while their parents were being stopped."""
+_HALTING_SIGNALS: Final = 1 << (signal.SIGSTOP - 1) | 1 << (signal.SIGKILL - 1)
+_FLAGS_FIELD: Final = 6
+_PF_EXITING: Final = 0x4
 
 
 class PauseFault:
@@ -89,15 +93,36 @@ def find_lapse(cluster: LocalCluster, fault: Fault) -> str:
     """Return why a target of a pause is running, or "" if none is or the fault is of another kind."""
     if fault.kind != PauseFault.name:
         return ""
+    stopped = {(pid, ticks) for pid, ticks in fault.settings["stopped"]}
     for name in sorted(set(fault.targets) - set(fault.settings.get("killed", ()))):
         with contextlib.suppress(FaultError, OSError):  # A target that is down does not run either.
             pid, ticks = cluster.find_process(name)
-            if [pid, ticks] not in fault.settings["stopped"]:
+            if (pid, ticks) not in stopped:
                 return f"{name} was restarted"
-            # A process that has yet to act on SIGSTOP is runnable, but never in interruptible sleep.
-            if b"\nState:\tS" in Path(f"/proc/{pid}/status").read_bytes():
+            if _is_resumed(pid):
                 return f"another program resumed {name}"
+            others = stopped.intersection(cluster.list_process_tree(name)) - {(pid, ticks)}
+            if any(_is_resumed(other) for other, _ in others):
+                return f"another program resumed a process of {name}"
     return ""
+
+
+def _is_resumed(pid: int) -> bool:
+    """Return whether a process that was sent SIGSTOP runs, and is not just about to stop or exit."""
+    states = set()
+    with contextlib.suppress(OSError):
+        # A thread takes SIGSTOP and stops in one step. So read the signals first, or both might be missed.
+        pending = Path(f"/proc/{pid}/status").read_bytes().partition(b"\nShdPnd:")[2].split()[0]
+        if int(pending, 16) & _HALTING_SIGNALS:
+            return False
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            with contextlib.suppress(OSError):
+                fields = (thread / "stat").read_bytes().rpartition(b")")[2].split()
+                if fields[STATE_FIELD] in (b"T", b"t"):
+                    return False
+                if not int(fields[_FLAGS_FIELD]) & _PF_EXITING:
+                    states.add(fields[STATE_FIELD])
+    return bool(states & {b"R", b"S"})  # A stopped process in a frozen cgroup can be in state D.
 
 
 def _signal(found: Iterable[tuple[int, int]], number: signal.Signals) -> None:
