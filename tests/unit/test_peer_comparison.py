@@ -48,3 +48,9 @@ def test_only_an_invalid_spec_explains_a_pdbs_rejected_finalizers() -> None:
     line = "1.33 PodDisruptionBudget create/ 422|422 only Argosy rejects metadata.finalizers = Invalid value <- "
     assert find_known(line + '{"spec": {"minAvailable": "web"}}')
     assert not find_known(line + '{"spec": {"minAvailable": "50%"}}')
+
+
+def test_only_an_allocation_error_explains_a_services_other_rejected_fields() -> None:
+    line = '1.34 Service strategic/ 422|422 only Argosy rejects spec.ports = ports: Required <- {"type": "Other"}'
+    assert find_known(line, 'spec.ipFamilies[1]: Invalid value: "IPv6": not configured on this cluster')
+    assert not find_known(line, 'spec.type: Unsupported value: "Other"')

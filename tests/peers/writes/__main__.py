@@ -16,7 +16,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.peers.answers import Response
+from tests.peers.answers import Response, message
 from tests.peers.comparison import Server
 from tests.peers.writes import servers
 from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
@@ -77,12 +77,13 @@ class Report:
         step = case.steps[index]
         listed = set()
         is_unlisted = False
-        for difference in compare(response, Response(step.status, (), step.response)):
+        theirs = Response(step.status, (), step.response)
+        for difference in compare(response, theirs):
             request = f"{self._version} {case.kind} {step.verb}/{step.subresource}"
             line = f"{request} {difference.place} = {difference.text} <- {json.dumps(step.body)}".replace("\n", " ")
             leaves = list_leaves(difference)
             inherited = lasting[leaves[0]] if lasting.keys() >= set(leaves) else lasting.get(difference.place)
-            if known := inherited or find_known(line):
+            if known := inherited or find_known(line, message(theirs)):
                 if difference.place.startswith("object") and step.verb != "dry-run":
                     lasting |= dict.fromkeys((difference.place, *leaves), known)
                 listed.add(known.documented)

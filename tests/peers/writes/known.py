@@ -14,6 +14,8 @@ class KnownDifference:
     documented: str
     """The words that describe the difference in docs/reference/differences.md."""
     patterns: list[str]
+    upstream_error: str = ""
+    """A pattern that upstream's error message must also contain."""
 
 
 KNOWN = [
@@ -22,6 +24,7 @@ KNOWN = [
 ]
 
 
-def find_known(line: str) -> KnownDifference | None:
+def find_known(line: str, upstream_error: str = "") -> KnownDifference | None:
     """Return the listed difference that a line of the report is an instance of, if there is one."""
-    return next((known for known in KNOWN if any(re.search(pattern, line) for pattern in known.patterns)), None)
+    possible = (known for known in KNOWN if re.search(known.upstream_error, upstream_error))
+    return next((known for known in possible if any(re.search(pattern, line) for pattern in known.patterns)), None)

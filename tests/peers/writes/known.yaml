@@ -165,11 +165,14 @@
 - documented: A Service is validated before its IP families and node ports are assigned
   patterns:
   - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(not configured (for dual-stack|on this cluster)|nodePort: Duplicate value|not in the valid range)'
+  - ' Service \S+ 422\|422 only \w+ rejects spec\.(ipFamilyPolicy|clusterIPs|healthCheckNodePort) .* <- .*"clusterIPs": \["[\d.]+", "[\d.]+"\]'
+- documented: A Service is validated before its IP families and node ports are assigned
+  # Upstream stops at these errors, before it validates the other fields.
+  upstream_error: 'not configured (for dual-stack|on this cluster)|not in the valid range|ipFamilyPolicy: Unsupported value: ""'
+  patterns:
   - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"ipFamilyPolicy": ""|"ipFamilies": \["IPv6"|"nodePort": (?!3000[56]\b|0))'
   - ' Service (update|merge|strategic)/ 422\|422 only Argosy rejects .* <- .*"selector": \{"[^}]*x{254}'
   - ' Service replace/ 422\|422 only Argosy rejects spec\.selector .* <- .*"clusterIP": "None"'
-  - ' Service \S+ 422\|422 only \w+ rejects spec\.(ipFamilyPolicy|clusterIPs|healthCheckNodePort) .* <- .*"clusterIPs": \["[\d.]+", "[\d.]+"\]'
-  # For a headless Service that was stored with two IP families, upstream reports only the unconfigured family.
   - ' Service json/ 422\|422 only Argosy rejects spec\.(ports = \S+ Required|clusterIPs\[\] = [^<]*may not change).* <- \[\{"op": "replace", "path": "/spec/clusterIP"'
   - ' Service strategic/ 422\|422 only Argosy rejects spec\.(ports = \S+ Required|type = \S+ Unsupported).* <- .*"type": "Other"'
 - documented: An update that omits `ipFamilies` is checked with the stored ones
