@@ -31,6 +31,7 @@ from argosy.daemon.fast_imports import hide_system_ca_certs
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.children import RunningProcess, SpawnError
 from argosy.deploy.nodes import boot
+from argosy.deploy.supervisor.heap_holes import fill_heap_holes
 
 RESPONSE_TIMEOUT_S: Final = 30.0
 """The timeout for the zygote's response. Importing a module can take seconds on a busy machine."""
@@ -40,6 +41,8 @@ MAX_MESSAGE_BYTES: Final = 1 << 16
 MAX_FDS: Final = 16
 BOOT_MODULE: Final = "argosy.deploy.nodes.boot"
 NODE_MODULES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.node_agent.init")
+IMPORTED_ON_DEMAND: Final = ("encodings.idna", "argosy.sdk.pods", "argosy.sdk.process")
+"""Modules that most forks would otherwise import for themselves, on first use."""
 
 
 class Zygote:
@@ -166,6 +169,7 @@ def serve_fork_requests(link: socket.socket, modules: Sequence[str]) -> list[str
         gc.freeze()
         if len(sys.modules) != prepared:
             _clear_attribute_cache()
+            fill_heap_holes()
             prepared = len(sys.modules)
         sockets = fds[3:] if order["enters"] else fds[2:]
         pid = _fork_orphan()
@@ -236,7 +240,7 @@ def run(link: socket.socket, modules: Sequence[str]) -> NoReturn:
     """
     gc.disable()
     ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # OpenSSL builds its tables of algorithms now, and the forks share them.
-    arguments = serve_fork_requests(link, modules)
+    arguments = serve_fork_requests(link, [*IMPORTED_ON_DEMAND, *modules])
     if arguments is not None and forked.module_from_command(arguments) == BOOT_MODULE:
         arguments = boot.main(arguments[-1], execute=False)
     if arguments is not None:
