@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 
 from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.spec.layout import Layout
+from argosy.node_agent.pod_spec.security import container_security, sandbox_security
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.objects.types import JsonObject
@@ -31,21 +33,25 @@ def measure(bench: Bench) -> Iterator[Table]:
     cluster.kubectl("create", "namespace", NAMESPACE)
     try:
         cluster.eventually(lambda: cluster.get("serviceaccount", "default", "-n", NAMESPACE), what="service account")
-        bare, through, burst_s = asyncio.run(_all(cluster))
+        bare, confined, through, burst_s = asyncio.run(_all(cluster))
     finally:
         cluster.kubectl("delete", "namespace", NAMESPACE, "--wait=true", timeout_s=120.0)
     table = Table(
         f"pod start, image present (of {ROUNDS}, one after the other on {NODE})", ("", "median s", "90 % s", "ratio")
     )
-    table.add("bare CRI: sandbox, create, start", median(bare), quantile(bare, 0.9), 1.0)
-    table.add("API: create to Running", median(through), quantile(through, 0.9), median(through) / median(bare))
+    for name, times_s in (
+        ("bare CRI: sandbox, create, start", bare),
+        ("the same with a pod's security settings", confined),
+        ("API: create to Running", through),
+    ):
+        table.add(name, median(times_s), quantile(times_s, 0.9), median(times_s) / median(bare))
     table.notes.append(
         f"{BURST} pods at once over 3 nodes: all Running after {burst_s:.1f} s, {BURST / burst_s:.1f}/s"
     )
     yield table
 
 
-async def _all(cluster: Cluster) -> tuple[list[float], list[float], float]:
+async def _all(cluster: Cluster) -> tuple[list[float], list[float], list[float], float]:
     """Time pod starts through the bare CRI and through the API, alternating so that both see the same machine
     load.
     """
@@ -56,13 +62,15 @@ async def _all(cluster: Cluster) -> tuple[list[float], list[float], float]:
     if image is None:
         raise CannotMeasure(f"{IMAGE} is not on {NODE}")
     bare: list[float] = []
+    confined: list[float] = []
     through: list[float] = []
     try:
         for number in range(ROUNDS):
             await _until_empty(runtime)
-            bare.append(await _bare(runtime, image.id, number))
+            bare.append(await _bare(runtime, image, f"bench-{number}"))
+            confined.append(await _bare(runtime, image, f"confined-{number}", is_confined=True))
             through.append(await _through(cluster, [f"pod-{number}"], node=NODE))
-        return bare, through, await _through(cluster, [f"burst-{number}" for number in range(BURST)])
+        return bare, confined, through, await _through(cluster, [f"burst-{number}" for number in range(BURST)])
     finally:
         await channel.close()
 
@@ -74,13 +82,17 @@ async def _until_empty(runtime: CriRuntime) -> None:
             await asyncio.sleep(0.05)
 
 
-async def _bare(runtime: CriRuntime, image: str, number: int) -> float:
-    uid = f"bench-{number}"
+async def _bare(runtime: CriRuntime, image: rt.Image, uid: str, *, is_confined: bool = False) -> float:
+    """Time the CRI calls. `is_confined` adds what every kubelet requests, such as the sandbox's seccomp profile."""
     labels = {rt.POD_NAME_LABEL: uid, rt.POD_NAMESPACE_LABEL: NAMESPACE, rt.POD_UID_LABEL: uid}
     sandbox = rt.SandboxConfig(
         uid, NAMESPACE, uid, 0, uid, f"/var/log/pods/{uid}", "/kubepods/bench", None, labels=labels
     )
-    container = rt.ContainerConfig("main", 0, image, IMAGE, COMMAND, labels=labels, log_path="main.log")
+    container = rt.ContainerConfig("main", 0, image.id, IMAGE, COMMAND, labels=labels, log_path="main.log")
+    if is_confined:
+        pod = _pod(uid, NODE)
+        sandbox = replace(sandbox, security=sandbox_security(pod))
+        container = replace(container, security=container_security(pod, pod["spec"]["containers"][0], image))
     await asyncio.sleep(REST_S)
     begun = time.monotonic()
     sandbox_id = await runtime.run_sandbox(sandbox)
