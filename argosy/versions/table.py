@@ -282,6 +282,7 @@ FIXED_GATES: Final = {
 
 CHANGES: Final = {
     "ContainerRestartPolicyDropping": "1.34",
+    "CronJobPodConditionDefaulting": "1.34",
     "ExternalIPsDeprecation": "1.36",
     "HPAAPIVersionValidation": "1.34",
     "InitContainerResizePolicyValidation": "1.36",

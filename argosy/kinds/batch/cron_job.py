@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from argosy import versions
 from argosy.kinds import columns, warnings
 from argosy.kinds.batch.job import default_failure_policy, get_large_job_warnings
 from argosy.kinds.batch.job_validation import validate_spec
@@ -33,7 +34,8 @@ def default(obj: JsonObject) -> None:
     template.setdefault("metadata", {})
     if not isinstance(template.get("spec"), dict):
         template["spec"] = {}
-    default_failure_policy(template["spec"].get("podFailurePolicy"))
+    if versions.is_enabled("CronJobPodConditionDefaulting"):
+        default_failure_policy(template["spec"].get("podFailurePolicy"))
     default_template(template["spec"])
 
 

@@ -101,9 +101,11 @@ def _keep_addresses(new: JsonObject, old: JsonObject) -> None:
 
     If only clusterIP changed, clusterIPs is set to match it. Upstream: normalizeClusterIPs.
     """
-    for field in ("clusterIP", "ipFamilies", "ipFamilyPolicy"):
+    for field in ("clusterIP", "ipFamilies"):
         if not new.get(field) and old.get(field):
             new[field] = old[field]
+    if new.get("ipFamilyPolicy") is None and old.get("ipFamilyPolicy"):  # An empty one is invalid, not omitted.
+        new["ipFamilyPolicy"] = old["ipFamilyPolicy"]
     before, after = old.get("clusterIPs") or [], new.get("clusterIPs") or []
     if new.get("clusterIP") == old.get("clusterIP"):
         if before and not after:

@@ -252,6 +252,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     if after.get("type") != "ExternalName" and _validate_cluster_ips(after):
         return []
     if after.get("type") in TYPES_WITH_CLUSTER_IP and before.get("type") in TYPES_WITH_CLUSTER_IP:
+        errors += _validate_secondary_release(after, before)
         if not (_headless(after) and _headless(before)):
             errors += _validate_primary_unchanged(after, before, "clusterIPs", "primary clusterIP can not be unset")
         if not _headless(after) and not _headless(before):
@@ -303,9 +304,14 @@ def _validate_primary_unchanged(
             for index, value in enumerate(then)
             if value != now[index]
         ]
-    errors = [invalid_value(f"{path}[0]", now, SET_ONCE_MESSAGE)] if then and now[0] != then[0] else []
-    if len(now) < len(then) and after.get("ipFamilyPolicy") != "SingleStack":
-        what = "clusterIP" if field == "clusterIPs" else "ipFamily"
-        detail = f"must be set to 'SingleStack' when releasing the secondary {what}"
-        errors.append(invalid_value("spec.ipFamilyPolicy", after.get("ipFamilyPolicy"), detail))
-    return errors
+    return [invalid_value(f"{path}[0]", now, SET_ONCE_MESSAGE)] if then and now[0] != then[0] else []
+
+
+def _validate_secondary_release(after: JsonObject, before: JsonObject) -> list[FieldError]:
+    """Require SingleStack of an update that drops the second IP or family (upstream: initIPFamilies)."""
+    policy = after.get("ipFamilyPolicy")
+    return [
+        invalid_value("spec.ipFamilyPolicy", policy, f"must be 'SingleStack' to release the secondary {what}")
+        for field, what in (("clusterIPs", "cluster IP"), ("ipFamilies", "IP family"))
+        if policy != "SingleStack" and 0 < len(after.get(field) or ()) < len(before.get(field) or ())
+    ]

@@ -134,9 +134,6 @@
 - documented: The range of node ports is checked for ExternalName Services too
   patterns:
   - 'Service \S+ 422\|20[01] only Argosy rejects \S+ = .*not in the valid range'
-- documented: A headless Service may drop its second IP family from an update
-  patterns:
-  - 'Service \S+ 200\|422 only upstream rejects spec\.ipFamilyPolicy = .*to release the secondary IP family'
 - documented: An ExternalName Service never has an `internalTrafficPolicy`
   patterns:
   - 'Service \w+/status object \.spec\.internalTrafficPolicy = "\(absent\)"'
@@ -254,12 +251,6 @@
 - documented: A TokenReview returns a submitted `uid` and similar metadata
   patterns:
   - ' TokenReview \S+ object \.metadata\.(uid|selfLink|deletionGracePeriodSeconds) = [^<]* \| "\(absent\)"'
-- documented: An update may set `ipFamilyPolicy` to an empty string
-  patterns:
-  - ' Service \S+ 200\|422 only upstream rejects spec\.ipFamilyPolicy = \S+ Unsupported value: "":'
 - documented: '`items: []` is rejected'
   patterns:
   - ' CustomResourceDefinition \S+ 422\|20[01] only Argosy rejects \S+\.items = [^<]*not an array <- .*"items": \[\]'
-- documented: Upstream 1.33 rejects a CronJob without it
-  patterns:
-  - '^1\.33 CronJob \S+ \S+ only upstream rejects \S+onPodConditions\[\]\.status = \S+ Required'

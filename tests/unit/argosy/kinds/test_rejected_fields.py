@@ -158,3 +158,40 @@ def test_each_label_key_that_must_both_match_and_mismatch_is_rejected():
     template = {"spec": {"containers": [CONTAINER], "affinity": {"podAffinity": {terms: [term]}}}}
     prefix = f"template.spec.affinity.podAffinity.{terms}[0].matchLabelKeys"
     assert rejected("PodTemplate", {"template": template}, prefix) == {"[0]", "[1]"}
+
+
+def test_1_33_requires_the_status_of_a_cron_jobs_pod_condition(emulate):
+    def rejected_fields():
+        job = parse("podFailurePolicy: {rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]}")
+        job["template"] = {"spec": {"containers": [CONTAINER], "restartPolicy": "Never"}}
+        cron_job = {"spec": {"schedule": "@daily", "jobTemplate": {"spec": job}}}
+        return rejected("CronJob", cron_job, "spec.jobTemplate.spec.podFailurePolicy.")
+
+    emulate("1.34")
+    assert not rejected_fields()
+    emulate("1.33")
+    assert rejected_fields() == {"rules[0].onPodConditions[0].status"}
+
+
+@pytest.mark.parametrize(
+    ("addresses", "change", "message"),
+    [
+        ("None", "ipFamilyPolicy: ''", 'Unsupported value: ""'),
+        ("None", "ipFamilies: [IPv4]", "to release the secondary IP family"),
+        ("None", "ipFamilies: [IPv4], ipFamilyPolicy: SingleStack", None),
+        ("None", "", None),
+        ("10.96.0.5 fd00::5", "ipFamilies: [IPv4]", "to release the secondary IP family"),
+        ("10.96.0.5 fd00::5", "clusterIPs: [10.96.0.5]", "to release the secondary cluster IP"),
+        ("10.96.0.5 fd00::5", "ipFamilyPolicy: SingleStack", None),
+    ],
+)
+def test_updates_of_a_dual_stack_service(addresses, change, message):
+    def service(fields):
+        spec = parse(f"ports: [{{port: 80}}], clusterIP: {addresses.split()[0]}, {fields}")
+        return prepare_for_create("Service", {"spec": spec})
+
+    old = service(f"ipFamilyPolicy: RequireDualStack, ipFamilies: [IPv4, IPv6], clusterIPs: {addresses.split()}")
+    kind, new = kind_of("Service"), service(change)
+    kind.prepare_update(new, old)
+    found = [(error.field, message in str(error)) for error in kind.validate(new) + kind.validate_update(new, old)]
+    assert found == ([("spec.ipFamilyPolicy", True)] if message else [])
