@@ -80,10 +80,9 @@ def render_histogram(
     bounds = [*(str(bound).removesuffix(".0") for bound in data.bounds), "+Inf"]
     names = (*extra_labels, *data.labels)
     for own, counts, total in data.rows():
-        values = (*extra_labels.values(), *own)
-        for bound, count in zip(bounds, counts, strict=True):
-            lines.append(f"{name}_bucket{format_labels((*names, 'le'), (*values, bound))} {count}")
-        shown = format_labels(names, values)
+        shown = format_labels(names, (*extra_labels.values(), *own))
+        opened = f"{shown[:-1]}," if shown else "{"
+        lines += [f'{name}_bucket{opened}le="{bound}"}} {count}' for bound, count in zip(bounds, counts, strict=True)]
         lines += [f"{name}_sum{shown} {total}", f"{name}_count{shown} {counts[-1]}"]
     return lines
 

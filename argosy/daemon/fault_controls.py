@@ -100,14 +100,12 @@ class SkewedClock:
     def __init__(self, real: Clock, mapped: MappedControlsFile) -> None:
         self._real = real
         self._mapped = mapped
+        self.monotonic = real.monotonic
+        """The real clock's method, without a wrapper, because every request calls it a dozen times."""
 
     def now(self) -> float:
         """Return the real Unix time plus the injected clock skew."""
         return self._real.now() + self._mapped.skew_s()
-
-    def monotonic(self) -> float:
-        """Return the real monotonic time, which the injected skew does not affect."""
-        return self._real.monotonic()
 
 
 class FaultyDisk:

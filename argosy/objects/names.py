@@ -266,6 +266,8 @@ def check_path_segment(text: str) -> list[str]:
     """Validate a name that only has to be a safe URL path segment, such as an RBAC role name."""
     if text in (".", ".."):
         return [f"may not be '{text}'"]
+    if "/" not in text and "%" not in text:  # Every request checks several names.
+        return []
     return [f"may not contain '{part}'" for part in ("/", "%") if part in text]
 
 

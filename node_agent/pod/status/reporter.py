@@ -45,6 +45,8 @@ class PodStatusReporter:
         self._wanted: JsonObject | None = None
         self._local: tuple[JsonObject, JsonObject] | None = None
         """The cached value of `pod_with_status`, which is read often, with the `pod` that it was built from."""
+        self._patch: tuple[JsonObject, JsonObject | None] | None = None
+        """The last patch for `_wanted`, with the `pod` that it was built from. It is built again only for another."""
         self._written: JsonObject | None = None
         self._written_at = 0.0
         self._dirty = asyncio.Event()
@@ -75,7 +77,7 @@ class PodStatusReporter:
 
     def report(self, status: JsonObject) -> None:
         """Make `status` the pod's latest status, to be written to the API server in the background."""
-        self._wanted, self._local = status, None
+        self._wanted, self._local, self._patch = status, None, None
         self._mark()
 
     def stop_reporting(self) -> None:
@@ -104,7 +106,9 @@ class PodStatusReporter:
             return None
         if self._wanted == self._written and self._host.clock.monotonic() - self._written_at < MIN_REWRITE_INTERVAL_S:
             return None
-        return status_patch(self.pod, without_disabled_status("Pod", self._wanted))
+        if self._patch is None or self._patch[0] is not self.pod:
+            self._patch = (self.pod, status_patch(self.pod, without_disabled_status("Pod", self._wanted)))
+        return self._patch[1]
 
     async def run(self) -> None:
         """Write the pod's status to the API server whenever it changes, until cancelled."""
@@ -140,7 +144,7 @@ class PodStatusReporter:
                 await asyncio.sleep(pause_s * (0.5 + self._host.rng.random()))
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
                 continue
-            self._written, self._written_at = wanted, self._host.clock.monotonic()
+            self._written, self._written_at, self._patch = wanted, self._host.clock.monotonic(), None
             if is_newer(response, self.pod):
                 self.pod = response
             return

@@ -319,4 +319,4 @@ def _merge_elements(original: JsonList, patch: JsonList, field: StructField) -> 
             original[index] = _merge_map(original[index], item, schema)
         else:
             where[key] = len(original)
-            original.append(_without_directives(_without_nulls(item))[1])
+            original.append(item if _is_plain(item) else _without_directives(_without_nulls(item))[1])
