@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import os
-from typing import Final
 
 import orjson
 
 from argosy.base import component_pods
+from argosy.base.processes import read_stat
 from argosy.control_plane.metrics.scrape_window import MetricsPoint, NodeScrape
-
-_USER_TICKS_FIELD: Final = 11
-_SYSTEM_TICKS_FIELD: Final = 12
-_RESIDENT_PAGES_FIELD: Final = 21
-"""Field indexes in /proc/PID/stat, counted after the command's closing parenthesis."""
 
 
 def measure_components(pids_file: str, now_s: float) -> NodeScrape:
@@ -24,11 +18,8 @@ def measure_components(pids_file: str, now_s: float) -> NodeScrape:
         listed = orjson.loads(file.read())
     points = {}
     for item in listed:
-        with contextlib.suppress(OSError), open(f"/proc/{item['pid']}/stat", "rb") as file:
-            fields = file.read().rpartition(b")")[2].split()
-            cpu_s = (int(fields[_USER_TICKS_FIELD]) + int(fields[_SYSTEM_TICKS_FIELD])) / os.sysconf("SC_CLK_TCK")
-            memory_bytes = int(fields[_RESIDENT_PAGES_FIELD]) * os.sysconf("SC_PAGE_SIZE")
+        if (stat := read_stat(item["pid"])).state:
             points[component_pods.NAMESPACE, item["pod"], item["container"]] = MetricsPoint(
-                now_s, cpu_s, memory_bytes
+                now_s, stat.cpu_s, stat.resident_bytes
             )
     return NodeScrape(None, points)

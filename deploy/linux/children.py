@@ -17,16 +17,14 @@ from typing import Final
 
 from argosy.base import syscalls
 from argosy.base.errors import UserError
-from argosy.base.processes import STATE_FIELD
 from argosy.base.processes import is_still_running as is_still_running
 from argosy.base.processes import read_start_ticks as read_start_ticks
+from argosy.base.processes import read_stat
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.linux.polling import wait_until
 from argosy.files.log_rotation import open_process_log
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
-_PARENT_FIELD: Final = 1
-"""The index of the parent's PID in /proc/PID/stat, counted after the command's closing parenthesis."""
 
 
 LOW_OVERHEAD_ENV: Final = {
@@ -88,11 +86,7 @@ def reap_orphans(pids: Iterable[int]) -> None:
 
 def is_stopped(pid: int) -> bool:
     """Return whether a signal such as SIGSTOP has stopped a process."""
-    try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            return file.read().rpartition(b")")[2].split()[STATE_FIELD] == b"T"
-    except OSError:
-        return False
+    return read_stat(pid).state == "T"
 
 
 def read_recorded_children(path: str) -> dict[str, int]:
@@ -112,11 +106,7 @@ def read_recorded_pids(path: str) -> set[int]:
 
 def read_parent_pid(pid: int) -> int:
     """Return a process's parent PID, or 0 if it is not running."""
-    try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            return int(file.read().rpartition(b")")[2].split()[_PARENT_FIELD])
-    except OSError:
-        return 0
+    return read_stat(pid).parent_pid
 
 
 def shares_namespace(pid: int, kind: str) -> bool:

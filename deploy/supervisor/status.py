@@ -16,6 +16,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy.base import portable_processes, syscalls
+from argosy.base.processes import read_stat
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.nodes import containerd
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
@@ -180,12 +181,11 @@ def read_cpu_and_uptime(pid: int) -> tuple[float, float]:
     """Return a process's CPU time and uptime in seconds, or zeros if it has exited."""
     if not syscalls.IS_LINUX:
         return portable_processes.read_cpu_and_uptime(pid, RealClock.now())
-    cpu_s, up_s = 0.0, 0.0
-    with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as stat, open("/proc/uptime", "rb") as uptime:
-        fields = stat.read().rpartition(b")")[2].split()
-        cpu_s = (int(fields[11]) + int(fields[12])) / TICKS_PER_S
-        up_s = float(uptime.read().split()[0]) - int(fields[19]) / TICKS_PER_S
-    return round(cpu_s, 2), round(up_s, 2)
+    stat, up_s = read_stat(pid), 0.0
+    if stat.state:
+        with contextlib.suppress(OSError), open("/proc/uptime", "rb") as uptime:
+            up_s = float(uptime.read().split()[0]) - stat.start_ticks / TICKS_PER_S
+    return round(stat.cpu_s, 2), round(up_s, 2)
 
 
 async def check_process(namespace: str, probe: TlsProbe | None, pid: int, timeout_s: float = PROBE_TIMEOUT_S) -> str:

@@ -19,6 +19,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
 from argosy import logs
+from argosy.base.processes import read_stat
 from argosy.node_agent.machine.cgroup_usage import CgroupReader
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits, cpu_shares
 from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED
@@ -411,12 +412,8 @@ def _processes(directory: str) -> list[int]:
 
 def _shim_pid(pid: int) -> int:
     """Return the PID of the process's parent if that is a runtime shim, else 0."""
-    with contextlib.suppress(OSError):
-        with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as file:
-            parent = int(file.read().rpartition(")")[2].split()[1])
-        with open(f"/proc/{parent}/comm", encoding="utf-8", errors="replace") as file:
-            return parent if file.read().strip() in SHIM_PROCESS_NAMES else 0
-    return 0
+    parent = read_stat(pid).parent_pid
+    return parent if read_stat(parent).name in SHIM_PROCESS_NAMES else 0
 
 
 def _remove_tree(directory: str) -> None:

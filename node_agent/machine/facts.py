@@ -6,6 +6,7 @@ import glob
 import os
 import platform
 
+from argosy.base.processes import read_stat
 from argosy.host import architecture
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine import hardware
@@ -36,18 +37,15 @@ def boot_id() -> str:
     ordinary process if the node is the whole machine.
     """
     kernel = _read("/proc/sys/kernel/random/boot_id").strip()
-    stat = _read(f"/proc/{os.getppid() or 1}/stat")
-    fields = stat[stat.rfind(")") + 2 :].split()
-    started = fields[19] if len(fields) > 19 else "0"
+    started = str(read_stat(os.getppid() or 1).start_ticks)
     return f"{kernel}-{started}" if kernel else started
 
 
 def node_boot_time() -> float:
     """Return the node's boot time in Unix seconds, which is when this PID namespace's init started."""
-    stat, machine = _read("/proc/1/stat"), _read("/proc/stat")
-    fields = stat[stat.rfind(")") + 2 :].split()
+    machine = _read("/proc/stat")
     boot = next((line.split()[1] for line in machine.splitlines() if line.startswith("btime ")), "0")
-    return int(boot) + (int(fields[19]) / os.sysconf("SC_CLK_TCK") if len(fields) > 19 else 0.0)
+    return int(boot) + read_stat(1).start_ticks / os.sysconf("SC_CLK_TCK")
 
 
 def read_meminfo() -> dict[str, int]:

@@ -20,6 +20,7 @@ from itertools import pairwise
 from typing import Final
 
 from argosy import logs
+from argosy.base.processes import read_stat
 
 CONTAINERD_NAMESPACE: Final = "k8s.io"
 SHIM_BINARY: Final = "containerd-shim-runc-v2"
@@ -98,11 +99,10 @@ class ContainerdShims(ShimManager):
         """Return the containerd shims that are running, found by scanning /proc."""
         parents, candidates = set(), []
         for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
-            name, _, rest = _read(f"/proc/{pid}/stat").partition("(")[2].rpartition(")")
-            fields = rest.split()
-            if fields and fields[0] != "Z":
-                parents.add(int(fields[1]))
-                if name == SHIM_BINARY[:15]:  # The kernel keeps 15 characters.
+            stat = read_stat(pid)
+            if stat.state not in ("", "Z"):
+                parents.add(stat.parent_pid)
+                if stat.name == SHIM_BINARY[:15]:  # The kernel keeps 15 characters.
                     candidates.append(pid)
         return [Shim(pid, sandbox_id, pid in parents) for pid in candidates if (sandbox_id := self._sandbox_of(pid))]
 
@@ -131,8 +131,7 @@ class ContainerdShims(ShimManager):
 
     def shim_pid(self, sandbox_id: str) -> int:
         """Return the PID of the parent of the sandbox's first process if that is its shim, or else 0."""
-        fields = _read(f"/proc/{self.init_pid(sandbox_id)}/stat").rpartition(")")[2].split()
-        parent = int(fields[1]) if fields else 0
+        parent = read_stat(self.init_pid(sandbox_id)).parent_pid
         return parent if self._sandbox_of(parent) == sandbox_id else 0
 
     def discard_unread_exec_input(self, container_id: str) -> None:

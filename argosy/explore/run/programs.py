@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from argosy.base.processes import read_stat
 from argosy.explore.run.thread_states import ThreadStates
 from argosy.host import RealClock
 from argosy.recording.text_redaction import redact_text
@@ -117,12 +118,7 @@ class Program:
 
     def read_cpu_s(self) -> float:
         """Return the CPU time used by the program's processes, as `is_busy` last listed them."""
-        ticks = 0
-        for pid in self._pids:
-            with contextlib.suppress(OSError):
-                fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2].split()
-                ticks += sum(map(int, fields[11:13]))  # utime and stime
-        return ticks / os.sysconf("SC_CLK_TCK")
+        return sum(read_stat(pid).cpu_s for pid in self._pids)
 
     def find_fixed_ports(self) -> set[int]:
         """Return the TCP ports that the program listens on, other than those that the kernel chose."""

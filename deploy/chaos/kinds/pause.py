@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.processes import STATE_FIELD
+from argosy.base.processes import read_stat
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
@@ -23,7 +23,6 @@ from argosy.deploy.linux import children
 MAX_RESCANS: Final = 20
 """How many times to rescan for processes that were forked while their parents were being stopped."""
 _HALTING_SIGNALS: Final = 1 << (signal.SIGSTOP - 1) | 1 << (signal.SIGKILL - 1)
-_FLAGS_FIELD: Final = 6
 _PF_EXITING: Final = 0x4
 
 
@@ -115,14 +114,13 @@ def _is_resumed(pid: int) -> bool:
         pending = Path(f"/proc/{pid}/status").read_bytes().partition(b"\nShdPnd:")[2].split()[0]
         if int(pending, 16) & _HALTING_SIGNALS:
             return False
-        for thread in Path(f"/proc/{pid}/task").iterdir():
-            with contextlib.suppress(OSError):
-                fields = (thread / "stat").read_bytes().rpartition(b")")[2].split()
-                if fields[STATE_FIELD] in (b"T", b"t"):
-                    return False
-                if not int(fields[_FLAGS_FIELD]) & _PF_EXITING:
-                    states.add(fields[STATE_FIELD])
-    return bool(states & {b"R", b"S"})  # A stopped process in a frozen cgroup can be in state D.
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            stat = read_stat(pid, int(thread))
+            if stat.state in ("T", "t"):
+                return False
+            if not stat.flags & _PF_EXITING:
+                states.add(stat.state)
+    return bool(states & {"R", "S"})  # A stopped process in a frozen cgroup can be in state D.
 
 
 def _signal(found: Iterable[tuple[int, int]], number: signal.Signals) -> None:

@@ -10,6 +10,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Final
 
+from argosy.base.processes import read_stat
 from argosy.node_agent.faults.volume.paths import MountNamespace
 from argosy.node_agent.faults.volume.rules import Container, clean_path
 
@@ -31,9 +32,8 @@ def list_family(ancestor: int) -> list[int]:
     """Return the PIDs of a process and all its descendants, parents first."""
     children = defaultdict(list)
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
-        with contextlib.suppress(OSError, ValueError):
-            _, parent, *_ = _read(pid, "stat").rpartition(")")[2].split()
-            children[int(parent)].append(pid)
+        if (stat := read_stat(pid)).state:
+            children[stat.parent_pid].append(pid)
     family = [ancestor]
     for pid in family:
         family.extend(children.pop(pid, ()))
