@@ -51,6 +51,6 @@ def test_only_an_invalid_spec_explains_a_pdbs_rejected_finalizers() -> None:
 
 
 def test_only_an_allocation_error_explains_a_services_other_rejected_fields() -> None:
-    line = '1.34 Service strategic/ 422|422 only Argosy rejects spec.ports = ports: Required <- {"type": "Other"}'
-    assert find_known(line, 'spec.ipFamilies[1]: Invalid value: "IPv6": not configured on this cluster')
+    line = '1.34 Service strategic/ 422|422 only Argosy rejects spec.ports = ports: Required <- {"nodePort": 1}'
+    assert find_known(line, "spec.ports[0].nodePort: Invalid value: 1: provided port is not in the valid range")
     assert not find_known(line, 'spec.type: Unsupported value: "Other"')

@@ -75,7 +75,7 @@ def needs_health_check_port(spec: JsonObject) -> bool:
 
 def _drop_fields_of_type(new: JsonObject, old: JsonObject) -> None:
     """Drop unchanged fields that only the Service's old type needed (upstream: dropTypeDependentFields)."""
-    if new.get("type") not in TYPES_WITH_CLUSTER_IP and old.get("type") in TYPES_WITH_CLUSTER_IP:
+    if new.get("type") == "ExternalName" and old.get("type") in TYPES_WITH_CLUSTER_IP:
         for field in ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"):
             if field in new and (not new[field] or new[field] == old.get(field)):
                 del new[field]
@@ -101,7 +101,8 @@ def _keep_addresses(new: JsonObject, old: JsonObject) -> None:
 
     If only clusterIP changed, clusterIPs is set to match it. Upstream: normalizeClusterIPs.
     """
-    for field in ("clusterIP", "ipFamilies"):
+    # Families follow from the IPs. A headless Service has none, so its omitted families are defaulted again.
+    for field in ("clusterIP",) if old.get("clusterIP") == "None" else ("clusterIP", "ipFamilies"):
         if not new.get(field) and old.get(field):
             new[field] = old[field]
     if new.get("ipFamilyPolicy") is None and old.get("ipFamilyPolicy"):  # An empty one is invalid, not omitted.

@@ -107,7 +107,8 @@ def _validate_external_name(spec: JsonObject) -> list[FieldError]:
     return errors + [invalid_value("spec.externalName", name, text) for text in names.check_dns_subdomain(name)]
 
 
-def _validate_cluster_ips(spec: JsonObject) -> list[FieldError]:
+def validate_cluster_ips(spec: JsonObject) -> list[FieldError]:
+    """Validate the cluster IPs, IP families and IP family policy of a Service's spec."""
     first, every, path = spec.get("clusterIP") or "", spec.get("clusterIPs") or [], "spec.clusterIPs"
     errors: list[FieldError] = []
     if first and every and every[0] != first:
@@ -132,6 +133,8 @@ def _validate_cluster_ips(spec: JsonObject) -> list[FieldError]:
     if len(every) > 2:
         errors.append(invalid_value(path, every, "may only hold up to 2 values"))
     if not _headless(spec) and not any(names.check_ip(address) for address in every or [first]):
+        if len(every) > 1 and len({":" in address for address in every}) == 1:
+            errors.append(invalid_value(path, every, "may specify no more than one IP for each IP family"))
         for index, (address, family) in enumerate(zip(every or [first], families, strict=False)):
             if family in IP_FAMILIES and (family == "IPv6") is not (":" in address):
                 detail = f"expected an {family} value as indicated by `ipFamilies[{index}]`"
@@ -221,7 +224,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
     """
     spec, annotations = obj.get("spec") or {}, meta.annotations(obj)
     kind = spec.get("type", "")
-    if kind != "ExternalName" and (errors := _validate_cluster_ips(spec)):
+    if kind != "ExternalName" and (errors := validate_cluster_ips(spec)):
         return errors  # Upstream checks cluster IPs first and reports nothing else if they are invalid.
     errors = []
     mode, hints = (annotations.get(name) for name in TOPOLOGY_ANNOTATIONS)
@@ -249,7 +252,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
-    if after.get("type") != "ExternalName" and _validate_cluster_ips(after):
+    if after.get("type") != "ExternalName" and validate_cluster_ips(after):
         return []
     if after.get("type") in TYPES_WITH_CLUSTER_IP and before.get("type") in TYPES_WITH_CLUSTER_IP:
         errors += _validate_secondary_release(after, before)

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.resources import ServedResource
+from argosy.control_plane.apiserver.state.storage.store import NO_ALLOCATIONS, Allocations
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
@@ -121,6 +122,8 @@ class ApiRequest:
     """The JSON size in bytes of the object involved, as far as known. `offload` moves large ones to a thread."""
     flow: Flow | None = None
     """The priority and fairness flow, set once the request has been matched to a FlowSchema."""
+    allocations: Allocations = NO_ALLOCATIONS
+    """The IPs and ports that the current attempt at a Service update acquires and releases."""
 
     def __post_init__(self) -> None:
         self.size_bytes = max(self.size_bytes, len(self.body))

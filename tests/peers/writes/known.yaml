@@ -159,22 +159,14 @@
 - documented: Access reviews reject server-set metadata
   patterns:
   - 'AccessReview \S+ \S+ only Argosy rejects metadata = [^<]*(deletion|creationTimestamp|uid|selfLink)'
-- documented: A Service is validated before its IP families and node ports are assigned
+- documented: A Service is validated before its IPs and node ports are allocated
   patterns:
-  - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(not configured (for dual-stack|on this cluster)|nodePort: Duplicate value|not in the valid range)'
-  - ' Service \S+ 422\|422 only \w+ rejects spec\.(ipFamilyPolicy|clusterIPs|healthCheckNodePort) .* <- .*"clusterIPs": \["[\d.]+", "[\d.]+"\]'
-- documented: A Service is validated before its IP families and node ports are assigned
-  # Upstream stops at these errors, before it validates the other fields.
-  upstream_error: 'not configured (for dual-stack|on this cluster)|not in the valid range|ipFamilyPolicy: Unsupported value: ""'
+  - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(nodePort: Duplicate value|not in the valid range)'
+- documented: A Service is validated before its IPs and node ports are allocated
+  # Upstream stops at this error, before it validates the other fields.
+  upstream_error: 'not in the valid range'
   patterns:
-  - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"ipFamilyPolicy": ""|"ipFamilies": \["IPv6"|"nodePort": (?!3000[56]\b|0))'
-  - ' Service (update|merge|strategic)/ 422\|422 only Argosy rejects .* <- .*"selector": \{"[^}]*x{254}'
-  - ' Service replace/ 422\|422 only Argosy rejects spec\.selector .* <- .*"clusterIP": "None"'
-  - ' Service json/ 422\|422 only Argosy rejects spec\.(ports = \S+ Required|clusterIPs\[\] = [^<]*may not change).* <- \[\{"op": "replace", "path": "/spec/clusterIP"'
-  - ' Service strategic/ 422\|422 only Argosy rejects spec\.(ports = \S+ Required|type = \S+ Unsupported).* <- .*"type": "Other"'
-- documented: An update that omits `ipFamilies` is checked with the stored ones
-  patterns:
-  - ' Service replace/ 422\|422 only Argosy rejects spec\.ipFamilies\[\] = [^<]*not configured on this cluster <- (?!.*"ipFamilies": \[")'
+  - ' Service \S+ 422\|422 only Argosy rejects .* <- .*"nodePort": (?!3000[56]\b|0)'
 - documented: if an ignored status has a condition without a type
   patterns:
   - '(FlowSchema|PriorityLevelConfiguration) \S+ object \.metadata\.managedFields = .* \| "\(absent\)" <- .*conditions'

@@ -4,8 +4,8 @@ Each allocated IP or port is a key in etcd (for an IP, its IPAddress object) tha
 transaction as the Service. Nothing can be allocated twice by concurrent API servers, or leak if one crashes. Upstream
 writes them separately and needs repair controllers for both cases.
 
-`pipeline.verbs` requests a plan before each write. If another server took a key first, it calls `record_conflict` and
-plans again.
+`pipeline.verbs` requests a plan before validating admission, so that webhooks and policies see the allocated values.
+If another write took a key first, it calls `record_conflict` and plans again.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.storage.store import NO_ALLOCATIONS, AllocationConflict, Allocations
 from argosy.host import Rng
 from argosy.kinds.core.service import TYPES_WITH_NODE_PORTS, needs_health_check_port, needs_node_ports
-from argosy.kinds.core.service_validation import TYPES_WITH_CLUSTER_IP
+from argosy.kinds.core.service_validation import TYPES_WITH_CLUSTER_IP, validate_cluster_ips
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
@@ -52,6 +52,19 @@ class ServiceAllocator:
     def ip_families(self) -> list[str]:
         """The IP family, IPv4 or IPv6, of each configured Service IP range."""
         return [item.family for item in self.addresses.configured_ranges]
+
+    def check_families(self, request: ApiRequest, obj: JsonObject, old: JsonObject) -> None:
+        """Raise ApiError 422 if an otherwise invalid Service cannot have the IP families that it requests.
+
+        Upstream assigns the families before it validates, so it reports only these errors. `old` is empty on create.
+        """
+        spec = meta.spec(obj)
+        if not is_service_request(request) or request.subresource or spec.get("type") == "ExternalName":
+            return
+        if families.keeps_preferred_families(spec, meta.spec(old)):
+            return
+        if failures := validate_cluster_ips(spec) or families.init_ip_families(dict(spec), self.ip_families):
+            raise errors.invalid("", "Service", meta.name(obj), failures)
 
     def plan_create(self, request: ApiRequest, obj: JsonObject) -> Allocations:
         """Fill in a new Service's clusterIPs and nodePorts in place, and return the etcd keys that must be created

@@ -109,16 +109,18 @@ async def _attempt(
     await field_managers.run_mutating_admission(context, attributes)
     metadata.assign_identity(obj, served.kind, context.host)
     if failures := await offload.run_offloaded(request.size_bytes, lambda: _complete(request, obj)):
+        context.allocator.check_families(request, obj, {})
         raise await context.admission.build_invalid_error(attributes, failures)
+    wanted = meta.copy(obj.get("spec")) if is_service_request(request) else None
+    claims = context.allocator.plan_create(request, obj)
     await context.admission.validate(attributes)
     if version and request.verb == "create" and not request.write_options.dry_run and _is_version(version):
         # Upstream rejects this in its storage layer, so all other errors take precedence.
         raise errors.bad_request("resourceVersion should not be set on objects to be created")
-    wanted = meta.copy(obj.get("spec")) if is_service_request(request) else None
     for attempt in range(MAX_ALLOCATION_ATTEMPTS):
-        if attempt:
+        if attempt:  # Admission does not run again, because it would charge quotas twice.
             obj["spec"] = meta.copy(wanted)
-        claims = context.allocator.plan_create(request, obj)
+            claims = context.allocator.plan_create(request, obj)
         encoding = await encode_for_storage(served, obj)
         cache_key = served.cache_key(request.namespace, meta.name(obj))
         key = served.cache.prefix + cache_key

@@ -153,7 +153,7 @@ async def admit_and_validate_update(
     """Prepare `new` for storage as the replacement of `old`, and return it.
 
     This applies defaults, updates managedFields, and runs mutating admission, validation and validating admission.
-    Raises ApiError if the update is rejected.
+    It also sets `request.allocations`. Raises ApiError if the update is rejected.
     """
     kind = request.resource.kind
     body.ensure_namespace_matches(request, new)
@@ -170,7 +170,9 @@ async def admit_and_validate_update(
             _reset_all_but_status(new, old.obj, kind)
         kind.prepare_status_update(new, old.obj, rfc3339(context.host.clock.now()))
     if failures := await offload.run_offloaded(request.size_bytes, lambda: _complete(request, new, old.obj)):
+        context.allocator.check_families(request, new, old.obj)
         raise await context.admission.build_invalid_error(attributes, failures)
+    request.allocations = context.allocator.plan_update(request, new, old.obj)
     with _showing_resource_version(new, old):
         await context.admission.validate(attributes)
     return new
@@ -336,7 +338,7 @@ async def _store(context: HandlerContext, request: ApiRequest, new: JsonObject, 
     """
     served = request.resource
     key = served.cache.prefix + old.key
-    claims = context.allocator.plan_update(request, new, old.obj)
+    claims = request.allocations
     same = (
         metadata.is_noop_update(new, (await entry_in_working_version(served, old)).obj)
         and not claims.acquire

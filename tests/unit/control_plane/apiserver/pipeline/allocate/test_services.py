@@ -9,6 +9,7 @@ import pytest
 from argosy.objects.errors import ApiError
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, service, services_client
+from tests.unit.control_plane.apiserver.policy_cases import RULE, binding, install_policies, policy
 
 
 @scene("with_api")
@@ -318,3 +319,48 @@ async def test_ipv6_primary_cluster_allocates_within_a_wide_cidr(api):
     assert (await services.create(service("second", clusterIP="10.96.0.9")))["spec"]["ipFamilies"] == ["IPv4"]
     await services.create(service("spelled", clusterIP="fd00:10:96::9"))
     await assert_rejected(services.create(service("again", clusterIP="FD00:10:96:0::9")), 422)
+
+
+async def require_of_services(api, expression) -> None:
+    await install_policies(api, policy(expression, rules=[RULE | {"resources": ["services"]}]), binding())
+
+
+@scene("with_api")
+async def test_validating_admission_sees_the_cluster_ip_and_families(api) -> None:
+    await require_of_services(api, "object.spec.clusterIP != 'None' && object.spec.ipFamilies == ['IPv4']")
+    await services_client(api).create(service())
+    await assert_rejected(services_client(api).create(service("h", clusterIP="None")), 422)
+
+
+@pytest.mark.parametrize("verb", ["create", "update"])
+@scene("with_api")
+async def test_validating_admission_sees_the_node_ports(api, *, verb) -> None:
+    services = services_client(api)
+    await require_of_services(api, "object.spec.ports.all(port, !has(port.nodePort))")
+    if verb == "update":
+        await services.create(service())
+    error = await assert_rejected(getattr(services, verb)(service(kind="NodePort")), 422)
+    assert "failed expression" in error.message
+
+
+@scene("with_api")
+async def test_an_unsupported_family_hides_other_errors(api) -> None:
+    services, invalid = services_client(api), service(ports=(0,), ipFamilyPolicy="RequireDualStack")
+    await services.create(service())
+    for write in (services.create, services.update):
+        error = await assert_rejected(write(invalid), 422)
+        assert [cause["field"] for cause in error.status["details"]["causes"]] == ["spec.ipFamilyPolicy"]
+
+
+@scene("with_api")
+async def test_a_headless_service_gets_the_default_family_if_an_update_omits_its_own(api) -> None:
+    services, headless = services_client(api), {"clusterIP": "None", "selector": {}, "ipFamilyPolicy": "SingleStack"}
+    await services.create(service(ipFamilies=["IPv6"], **headless))
+    assert (await services.update(service(**headless)))["spec"]["ipFamilies"] == ["IPv4"]
+
+
+@scene("with_api")
+async def test_a_service_cannot_have_two_ips_of_one_family(api) -> None:
+    twice = service(clusterIP="10.96.0.5", clusterIPs=["10.96.0.5", "10.96.0.6"], ipFamilyPolicy="PreferDualStack")
+    error = await assert_rejected(services_client(api).create(twice), 422)
+    assert "no more than one IP for each IP family" in error.message
