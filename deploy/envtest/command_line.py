@@ -94,8 +94,11 @@ class FlagSet:
         return self._given[name][-1] if name in self._given else default
 
     def get_strings(self, name: str) -> tuple[str, ...]:
-        """Return all of the flag's values, split at commas."""
-        return tuple(part for value in self._given.get(name, ()) for part in value.split(",") if part)
+        """Return the flag's values, split at commas. As in Go, repeating a `string` flag replaces its value."""
+        values = self._given.get(name, [])
+        if values and self.known[name].value_type == "string":
+            values = values[-1:]
+        return tuple(part for value in values for part in value.split(",") if part)
 
     def get_bool(self, name: str, default: bool = False) -> bool:
         """Return the value of a boolean flag, or `default` if it was not given."""

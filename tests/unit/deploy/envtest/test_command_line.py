@@ -15,6 +15,7 @@ from argosy.wire import pki
 KNOWN = (
     FlagSpec("on", "bool"),
     FlagSpec("names", "strings"),
+    FlagSpec("cidrs", "string"),
     FlagSpec("wait", "duration"),
     FlagSpec("size", "int"),
     FlagSpec("idle", "int", is_ignored=True),
@@ -32,6 +33,7 @@ def test_flags_are_read_as_go_reads_them() -> None:
     given = flags("--on", "--names=a,b", "-names", "c", "--wait=1h1m1.5s", "--size", "3", "--sure=1")
     assert given.get_bool("on")
     assert given.get_strings("names") == ("a", "b", "c")
+    assert flags("--cidrs=a", "--cidrs=b,c").get_strings("cidrs") == ("b", "c")
     assert given.get_duration_s("wait", 0.0) == 3661.5
     assert given.get_int("size", 0) == 3
     assert flags("--on=false").get_bool("on", True) is False
