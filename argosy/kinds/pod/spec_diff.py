@@ -19,6 +19,8 @@ _ZEROS = {"": "", "#": 0, "!": False, "?": None}
 _FIELD = re.compile(r"(\w+)(?:\((\w+)\))?([#!?]?)(?:([>=])(\w+))?")
 _OF_SPEC = ("hostNetwork", "hostPID", "hostIPC", "shareProcessNamespace", "hostUsers")
 """The PodSpec fields that the internal Go type keeps in the security context."""
+_LABEL_SELECTORS = ("LabelSelector", "NamespaceSelector", "Selector")
+"""The fields that select everything if they are empty, but not if they are unset."""
 
 
 class _Field(NamedTuple):
@@ -71,14 +73,15 @@ def _lines(spec: JsonObject) -> list[str]:
 
 
 def are_specs_equal(old: JsonObject, new: JsonObject) -> bool:
-    """Return whether two PodSpecs are equivalent. Unset equals empty, and quantities are compared by value."""
+    """Return whether two PodSpecs are equivalent. An empty list or map is unset; quantities count by value."""
     new = align_quantities(new, old, "core.PodSpec")
     return _without_empty(_go_form(old, "PodSpec")) == _without_empty(_go_form(new, "PodSpec"))
 
 
-def _without_empty(value: object) -> object:
+def _without_empty(value: object, field: str = "") -> object:
     if isinstance(value, dict):
-        return {key: _without_empty(item) for key, item in value.items()} or None
+        kept = {key: _without_empty(item, key) for key, item in value.items()}
+        return kept if kept or field in _LABEL_SELECTORS else None
     if isinstance(value, list):
         return [_without_empty(item) for item in value] or None
     return value

@@ -117,10 +117,12 @@ def _reset_mutable_fields(new: JsonObject, old: JsonObject) -> JsonObject:
         fields.append("terminationGracePeriodSeconds")
     if old.get("schedulingGates"):
         fields.append("nodeSelector")
-        if all(
-            columns.get_path(new, "affinity", name) == columns.get_path(old, "affinity", name)
-            for name in POD_AFFINITY_FIELDS
-        ):
+        changed = [
+            name
+            for name in ("nodeAffinity", *POD_AFFINITY_FIELDS)
+            if columns.get_path(new, "affinity", name) != columns.get_path(old, "affinity", name)
+        ]
+        if changed == ["nodeAffinity"]:
             fields.append("affinity")
     for field in fields:
         if field in old:

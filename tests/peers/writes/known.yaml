@@ -2,6 +2,7 @@
 # reads: VERSION KIND VERB/SUBRESOURCE WHAT = ARGOSY | UPSTREAM <- BODY. Status codes are written ARGOSY|UPSTREAM.
 - documented: Some malformed requests get a 4xx code where upstream gives 500
   patterns:
+  - ' Pod \S+ 403\|500 = [^<]*RuntimeClass "[^"]*/[^"]*" not found \| invalid resource name'
   - ' Binding \S+ 422\|500 = '
   - ' Pod \S+ 403\|500 = [^<]*RuntimeClass "\.\.?" not found \| invalid resource name'
   - 'Service \S+ 422\|500 = .* \| duplicate nodePort'
@@ -36,6 +37,8 @@
   - '^1\.34 ResourceClaim\w* \S+ 422\|422 only upstream rejects \S+\.exactly\.\S+ .* <- .*"firstAvailable"'
 - documented: An empty list or map is treated as an omitted one
   patterns:
+  - ' Event json/ 422\|422 only upstream rejects related = [^<]*immutable <- \[\{"op": "remove", "path": "/related"\}'
+  - ' CSINode \S+ object \S+f:topologyKeys = .* <- .*"topologyKeys": \[\]'
   - 'only upstream rejects \S*?(\w+) = \S+ Forbidden.* <- .*\1(", "value)?": (\[\]|\{\})'
   - 'only upstream rejects \S*ephemeralContainers\[\]\.resources = .* <- .*"(claims|limits|requests)": (\[\]|\{\})'
   - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
@@ -59,6 +62,7 @@
   - '^1\.33 StatefulSet \S+ object \S+\.(nodeSelectorTerms|monitors) = \[\] \| "\(absent\)"'
 - documented: Fractions of a second are dropped before
   patterns:
+  - ' Node replace/ object \.metadata\.managedFields[^<]*f:taints.* <- .*"timeAdded": "[^"]*05\.5\+01:00'
   - 'object \.metadata\.managedFields[^<]*f:(lastPhaseTransitionTime|containerStatuses).* <- .*05\.5\+01:00'
   - 'only upstream rejects (status\.\w+Time|spec|spec\.template) = .* <- .*05\.5\+01:00'
   - 'object \.status\.lastPhaseTransitionTime = "\(now\)" \| "2026-01-02T02:04:05Z"'
@@ -74,6 +78,7 @@
   - 'SelfSubjectRulesReview \S+ object \.(metadata|spec|status\.\w+Rules)'
 - documented: The API server itself type-checks ValidatingAdmissionPolicies
   patterns:
+  - ' ValidatingAdmissionPolicy json/status 422\|422 only Argosy rejects status\..* <- .*"replace", "path": "/status/typeChecking/'
   - 'ValidatingAdmissionPolicy \S+ object \S*status'
 - documented: '`generateName` is validated only on create'
   patterns:
@@ -102,6 +107,7 @@
   - 'ServiceCIDR replace/ object \S+peers/Update/status = .* \| "\(absent\)" <- .*"conditions"'
 - documented: for values that upstream serializes with a `null`
   patterns:
+  - ' Job apply/ object \S+peers/Update\S+f:podFailurePolicy\S+ = \{\} \| "\(absent\)" <- .*"rules": \[\]'
   - ' apply/\w* object \S+peers/Update\S*(f:dataSourceRef = "\(absent\)" \| \{"f:apiGroup": \{\}\}|f:requestMappings = "\(absent\)")'
   - ' apply/\w* object \.metadata\.managedFields\.peers/Update\S* = .* \| "\(absent\)" <- .*"(conditions|resource|terminated|running|dataSource\w*|volumeClaimTemplates)": '
   - '^1\.34 ResourceSlice json/ object \S+f:devices = "\(absent\)" .*"remove", "path": "/spec/devices"'
@@ -112,6 +118,7 @@
   - '^1\.33 \S+ \S+ object \.metadata\.managedFields.*(f:creationTimestamp|emplate\.f:metadata(\.\.)? = )'
 - documented: a claim's `tolerations` and `distinctAttribute` are dropped
   patterns:
+  - '^1\.34 ResourceClaim (apply|replace)/ object \S+f:constraints = "\(absent\)" .* <- .*"distinctAttribute"'
   - '^1\.34 ResourceClaim\w* \S+ (object|\S+ only upstream rejects) \S+(tolerations|distinctAttribute)'
   - '^1\.34 ResourceClaim\w* \S+ \S+ only \w+ rejects (spec|\S+constraints\[\]) = .*("[tT]olerations": ?\[|istinctAttribute": ?")'
 - documented: some omitted required fields stay absent
@@ -143,6 +150,7 @@
   - 'CustomResourceDefinition .* only upstream rejects \S+openAPIV3Schema\.default\.(apiVersion|kind) '
 - documented: Stray values in `items` and `subresources.status` are kept
   patterns:
+  - ' CustomResourceDefinition apply/ object \.metadata\.(generation|managedFields\S+f:versions) = .* <- .*"items": true'
   - 'CustomResourceDefinition \S+ object \S+(\.items|subresources\.status\.\w+) = .* \| "\(absent\)"'
 - documented: a patch with an undecodable schema gets 400
   patterns:
@@ -192,6 +200,7 @@
   - 'Secret \S+ 400\|\d+ = [^<]*cannot unmarshal array into Go struct field Secret\.data'
 - documented: A `distinctAttribute` therefore does not keep `consumedCapacity`
   patterns:
+  - '^1\.34 ResourceClaim \w+/status object \S+\.consumedCapacity = "\(absent\)" .* <- .*"consumedCapacity"'
   - '^1\.34 ResourceClaim \w+/status 422\|422 only upstream rejects status\.devices\[\]\.shareID '
   - '^1\.34 ResourceClaim \w+/status 200\|422 only upstream rejects status\.allocation = .*immutable <- .*"consumedCapacity"'
 - documented: are validated strictly even without `StrictIPCIDRValidation`
@@ -232,10 +241,12 @@
   - ' EndpointSlice (?!dry-run|create)\w+/ 422\|422 only Argosy rejects endpoints\[\]\.addresses = [^<]*must be an IPv\d address <- (\{"|.*"path": "/)addressType"'
 - documented: an `eventTime` equal to `deprecatedFirstTimestamp`
   patterns:
+  - ' Event \S+ 422\|422 only Argosy rejects eventTime = \S+ Required.* <- .*"eventTime": "([^".]+)\.0+\+.*"deprecatedFirstTimestamp": "\1'
   - ' Event \S+ 422\|422 only Argosy rejects eventTime = [^<]*null: field is immutable <- .*deprecatedFirstTimestamp'
   - ' Event \S+ 422\|422 only Argosy rejects involvedObject\.namespace = [^<]*does not match.* <- .*deprecatedFirstTimestamp'
 - documented: A PDB with an invalid spec also reports
   patterns:
+  - ' PodDisruptionBudget (dry-run|create)/ 422\|422 only Argosy rejects metadata\.labels .* <- .*"unhealthyPodEvictionPolicy": "Other"'
   - ' PodDisruptionBudget (dry-run|create)/ 422\|422 only Argosy rejects metadata\.finalizers .* <- .*"(minAvailable|maxUnavailable)": (-|"[^"%]*")'
 - documented: does not also report a repeated IP family
   patterns:
@@ -246,3 +257,6 @@
 - documented: '`items: []` is rejected'
   patterns:
   - ' CustomResourceDefinition \S+ 422\|20[01] only Argosy rejects \S+\.items = [^<]*not an array <- .*"items": \[\]'
+- documented: An apply to a CSR's status removes the fields
+  patterns:
+  - ' CertificateSigningRequest apply/status object \.status\.conditions\[\]\.message = "\(absent\)"'

@@ -195,3 +195,21 @@ def test_updates_of_a_dual_stack_service(addresses, change, message):
     kind.prepare_update(new, old)
     found = [(error.field, message in str(error)) for error in kind.validate(new) + kind.validate_update(new, old)]
     assert found == ([("spec.ipFamilyPolicy", True)] if message else [])
+
+
+POD_AFFINITY_TERM = "affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{%s}]}}"
+
+
+@pytest.mark.parametrize(
+    ("template", "field"),
+    [
+        ("schedulingGates: [{name: a}], %s", "affinity"),
+        ("topologySpreadConstraints: [{%s}]", "labelSelector"),
+        (POD_AFFINITY_TERM, "labelSelector"),
+        (POD_AFFINITY_TERM, "namespaceSelector"),
+        ("volumes: [{ephemeral: {volumeClaimTemplate: {spec: {%s}}}}]", "selector"),
+    ],
+)
+def test_a_pod_update_cannot_add_an_empty_struct(template, field):
+    new, old = ({"spec": parse(template % fields)} for fields in (f"{field}: {{}}", ""))
+    assert [error.field for error in kind_of("Pod").validate_update(new, old)] == ["spec"]
