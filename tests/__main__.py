@@ -10,6 +10,7 @@ Any failure fails the run, and no test is rerun. Each session writes its CPU tim
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
@@ -25,6 +26,7 @@ from tests.cpu_time import CpuClock
 from tests.e2e import clients
 from tests.root import ROOT
 from tests.targets import SESSIONS
+from tests.termination import interrupt_on_termination
 
 LOW_PRIORITY_SESSIONS = ("core", "rest")
 """The sessions that run at a lower CPU priority."""
@@ -42,7 +44,15 @@ class LabeledProcess:
         self.name = name
         self._output = output
         self.process = subprocess.Popen(
-            command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+            # SIGHUP or SIGTERM to the runner's group would end pytest without its cleanup. A session of its own
+            # would also prevent that, but Linux's autogroups make `nice` ineffective between sessions.
+            process_group=0,
         )
         self._copying = threading.Thread(target=self._copy, daemon=True)
         self._copying.start()
@@ -51,11 +61,18 @@ class LabeledProcess:
         """Print each line of the process's output as soon as it is complete."""
         assert self.process.stdout is not None
         for line in self.process.stdout:
-            self.print_line(line)
+            with contextlib.suppress(OSError):  # If our output is closed, a full pipe must not block the process.
+                self.print_line(line)
 
     def print_line(self, line: str) -> None:
         with self._output:
             print(f"{self.name:>5} | {line.rstrip()}", flush=True)
+
+    def interrupt(self) -> None:
+        """Make the process clean up and exit, as Ctrl-C does."""
+        if self.process.returncode is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self.process.pid, signal.SIGINT)
 
     def wait(self) -> int:
         """Wait for the process to exit and its output to be printed, and return its exit code."""
@@ -97,6 +114,17 @@ class PytestSession(LabeledProcess):
         return [line for line in lines if line.startswith("E  ")][-MAX_ERROR_LINES:]
 
 
+@interrupt_on_termination()
+def wait_for_all(processes: Sequence[LabeledProcess]) -> dict[LabeledProcess, int]:
+    """Return each process's exit code. On a stop signal, interrupt them and wait for their cleanup."""
+    while True:
+        try:
+            return {process: process.wait() for process in processes}
+        except KeyboardInterrupt:
+            for process in processes:
+                process.interrupt()
+
+
 def main(
     sessions: Mapping[str, Sequence[str]] = SESSIONS, cache: Path = CACHE, checks: Sequence[str] = CHECKS
 ) -> int:
@@ -109,19 +137,7 @@ def main(
     output = threading.Lock()
     checking = [LabeledProcess("check", (*NICE_COMMAND, *checks), output)] if checks else []
     running = [PytestSession(name, arguments, cache, output) for name, arguments in sessions.items()]
-
-    def stop(*_: object) -> None:
-        """Send SIGINT to all child processes so that they clean up and exit, as on Ctrl-C."""
-        for session in [*checking, *running]:
-            session.process.send_signal(signal.SIGINT)
-
-    signal.signal(signal.SIGTERM, stop)
-    while True:
-        try:
-            codes: dict[LabeledProcess, int] = {session: session.wait() for session in [*checking, *running]}
-        except KeyboardInterrupt:
-            continue
-        break
+    codes = wait_for_all([*checking, *running])
     for session in running:
         # Repeat the failures at the end, where they are easy to find in a long log.
         if codes[session]:

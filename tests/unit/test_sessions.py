@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.deploy.linux.polling import wait_until
 from tests.features import list_named_tests
 from tests.root import ROOT
 from tests.targets import SESSIONS, SOAK_GROUPS, find_soak_group
@@ -150,3 +152,28 @@ def test_runner_can_be_stopped_when_started_in_the_background(tmp_path: Path) ->
     output = running.communicate()[0]
     assert "KeyboardInterrupt" in output
     assert running.returncode == 1
+
+
+CLEANS_UP_VERBOSELY = """try:
+        tried.touch()
+        __import__("threading").Event().wait()
+    finally:
+        tried.write_text("cleaned up")
+        __import__("atexit").register(print, "more than a pipe holds\\n" * 10_000)
+"""
+
+
+@pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGTERM, signal.SIGINT], ids=lambda number: number.name)
+def test_sessions_clean_up_when_the_runners_group_is_signalled_and_its_output_is_closed(tmp_path, number) -> None:
+    """A closing terminal does this, as do `timeout` and Ctrl-C if the output goes through `tee`."""
+    command = ["env", "--default-signal=HUP", *build_runner_command(tmp_path, long=[CLEANS_UP_VERBOSELY])]
+    tried = tmp_path / "test_long.py.0"
+    running = subprocess.Popen(command, cwd=ROOT, env=ENVIRONMENT, stdout=subprocess.PIPE, process_group=0)
+    try:
+        assert wait_until(tried.exists, 60)
+        running.stdout.close()
+        os.killpg(running.pid, number)
+        assert running.wait(60) != 0
+    finally:
+        running.kill()
+    assert tried.read_text() == "cleaned up"
