@@ -14,7 +14,7 @@ import pytest
 
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.lifecycle import cleanup
-from argosy.deploy.linux import children, netns
+from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.spec import cluster
@@ -22,6 +22,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 from argosy.host import RealRng
+from tests.processes import register_process
 from tests.programs import require_root
 from tests.unit.deploy.occupied_machine import OccupiedMachine
 
@@ -54,8 +55,7 @@ def config(layout: Layout) -> ClusterConfig:
 def process(layout: Layout, config: ClusterConfig) -> Iterator[subprocess.Popen[bytes]]:
     """Run a shell with one child, and register it as the process etcd-1."""
     with subprocess.Popen(["sh", "-c", "sleep 1000 & wait"], start_new_session=True) as popen:
-        with open(layout.children_file, "w", encoding="utf-8") as file:
-            json.dump({"etcd-1": {"pid": popen.pid, "ticks": children.read_start_ticks(popen.pid)}}, file)
+        register_process(layout, "etcd-1", popen.pid)
         assert wait_until(lambda: len(LocalCluster.from_config(layout, config).list_process_tree("etcd-1")) == 2, 5)
         yield popen
         os.killpg(popen.pid, signal.SIGKILL)

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import os
 import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -16,11 +14,10 @@ from argosy.deploy.chaos import inject
 from argosy.deploy.chaos.api import Chaos
 from argosy.deploy.chaos.fault import Fault
 from argosy.deploy.chaos.kinds import pause
-from argosy.deploy.linux import children
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from tests.processes import state
+from tests.processes import register_process, state
 
 PROGRAM = """
 import subprocess, threading, time
@@ -37,8 +34,7 @@ while True:
 def pids(layout: Layout, config: ClusterConfig) -> Iterator[dict[str, int]]:
     """Run a process that never sleeps, with several threads and a sleeping child, and register it as etcd-1."""
     with subprocess.Popen([sys.executable, "-c", PROGRAM], stdout=subprocess.PIPE, start_new_session=True) as popen:
-        record = {"pid": popen.pid, "ticks": children.read_start_ticks(popen.pid)}
-        Path(layout.children_file).write_text(json.dumps({"etcd-1": record}))
+        register_process(layout, "etcd-1", popen.pid)
         yield {"busy": popen.pid, "child": int(popen.stdout.readline())}
         os.killpg(popen.pid, signal.SIGKILL)
 
