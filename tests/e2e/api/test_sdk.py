@@ -155,7 +155,7 @@ async def test_logs_and_commands(client: Client) -> None:
     assert (done.stdout == big, done.exit_code) == (True, 0)
     async with pods.open_exec("talker", ["sh"], namespace=NAMESPACE, stdin=True, tty=True) as shell:
         await shell.resize(columns=77, rows=33)
-        await shell.write(b"stty size; touch /tmp/go; exit 5\n")
+        await shell.write(b"until stty size | grep 33; do usleep 10000; done; touch /tmp/go; exit 5\n")
         said = b"".join([data async for _, data in shell])
         assert (b"33 77" in said, shell.exit_code) == (True, 5)
 
