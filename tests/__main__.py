@@ -26,7 +26,7 @@ from tests.cpu_time import CpuClock
 from tests.e2e import clients
 from tests.root import ROOT
 from tests.targets import SESSIONS
-from tests.termination import interrupt_on_termination
+from tests.termination import interrupt_group, interrupt_on_termination
 
 LOW_PRIORITY_SESSIONS = ("core", "rest")
 """The sessions that run at a lower CPU priority."""
@@ -67,12 +67,6 @@ class LabeledProcess:
     def print_line(self, line: str) -> None:
         with self._output:
             print(f"{self.name:>5} | {line.rstrip()}", flush=True)
-
-    def interrupt(self) -> None:
-        """Make the process clean up and exit, as Ctrl-C does."""
-        if self.process.returncode is None:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(self.process.pid, signal.SIGINT)
 
     def wait(self) -> int:
         """Wait for the process to exit and its output to be printed, and return its exit code."""
@@ -121,8 +115,8 @@ def wait_for_all(processes: Sequence[LabeledProcess]) -> dict[LabeledProcess, in
         try:
             return {process: process.wait() for process in processes}
         except KeyboardInterrupt:
-            for process in processes:
-                process.interrupt()
+            for labeled in processes:
+                interrupt_group(labeled.process)
 
 
 def main(

@@ -29,6 +29,13 @@ def interrupt_on_termination(*other_signals: signal.Signals) -> Iterator[None]:
         yield
 
 
+def interrupt_group(leader: subprocess.Popen) -> None:
+    """Send SIGINT to a process group, as Ctrl-C does, unless its leader has exited."""
+    if leader.returncode is None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(leader.pid, signal.SIGINT)
+
+
 def run_interruptibly(command: Sequence[str], environment: Mapping[str, str]) -> int:
     """Run a command and return its exit code. On a stop signal, let it clean up and then raise KeyboardInterrupt.
 
@@ -40,8 +47,7 @@ def run_interruptibly(command: Sequence[str], environment: Mapping[str, str]) ->
         try:
             return process.wait()
         except KeyboardInterrupt:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGINT)
+            interrupt_group(process)
             print(f"Waiting for the cleanup. To abort it: kill -KILL -- -{process.pid}", file=sys.stderr)
             process.wait()
             raise

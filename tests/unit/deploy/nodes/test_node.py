@@ -21,6 +21,7 @@ from argosy.deploy.nodes import containerd, node
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig, save_config
 from argosy.deploy.spec.layout import Layout, control_plane_ip, node_ip
 from argosy.deploy.spec.topology import NetworkMember, build_lan_topology
+from tests.processes import register_process
 
 pytestmark = pytest.mark.root
 
@@ -156,8 +157,7 @@ def test_containerd_runs_and_takes_images(layout: Layout, lan: Lan) -> None:
     pid = boot(layout, 1)
     running = children.adopt_process(pid)
     assert running is not None
-    with open(layout.children_file, "w", encoding="utf-8") as file:
-        json.dump({"node-1": {"pid": pid, "ticks": running.start_ticks, "fds": {}}}, file)
+    register_process(layout, "node-1", pid)
     archive = f"{layout.images_dir}/builtin.tar"
     builtin_images.write_archive(archive)
     assert image_loading.load_images(layout, [archive], ["node-1"]) == ["node-1"]
