@@ -252,6 +252,8 @@ class ProcessRuntime:
 
     async def _attach(self, session: SpdySession, options: ExecOptions, protocol: str) -> None:
         streams = await self._streams(session, options)
+        if options.stdin:
+            await streams["stdin"].read()  # Input shows that the client is ready for output.
         while not session.closed.is_set():
             data = await self.attached.get()
             if not data:

@@ -23,7 +23,10 @@ needs_kubectl = pytest.mark.parametrize(
 @scene(stream_path)
 async def test_exec_logs_attach_and_port_forward(path: Any, *, kubectl: str, tmp_path: Path) -> None:
     run = Kubectl(path, kubectl, tmp_path)
-    code, out, err = await run("exec", "web", "--", "sh", "-c", "echo out; echo err >&2; exit 3")
+    # kubectl can discard output that arrives before it has created its streams (kubernetes/kubernetes#131203).
+    # It sends input only after that, so the container waits for input before it writes.
+    script = "read word; echo $word; echo err >&2; exit 3"
+    code, out, err = await run("exec", "-i", "web", "--", "sh", "-c", script, text=b"out\n")
     assert (code, out) == (3, b"out\n") and "err\n" in err and "exit code 3" in err
     payload = os.urandom(700_000)
     code, out, err = await run("exec", "-i", "web", "-c", "app", "--", "cat", text=payload)
@@ -38,7 +41,8 @@ async def test_exec_logs_attach_and_port_forward(path: Any, *, kubectl: str, tmp
 
     path.runtime.attached.put_nowait(b"from the container\n")
     path.runtime.attached.put_nowait(b"")
-    code, out, err = await run("attach", "web")
+    path.pod["spec"]["containers"][0]["stdin"] = True
+    code, out, err = await run("attach", "-i", "web", text=b"\n")
     assert (code, out) == (0, b"from the container\n"), err
     await port_forward(run)
     path.runtime.exit("app")
