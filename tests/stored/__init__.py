@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tarfile
 from pathlib import Path
 
 FORMATS = tuple(sorted(Path(__file__).parent.glob("format-*.tar.xz")))
@@ -15,3 +16,10 @@ PLANES = tuple(sorted(Path(__file__).parent.glob("planes-*.tar.xz")))
 """State directories of a cluster with several control planes."""
 BACKUPS = tuple(sorted(Path(__file__).parent.glob("backup-*.tar.xz")))
 """Compressed files of `argosy backup`, one for each of its formats."""
+
+
+def extract_archive(archive: Path, directory: Path) -> None:
+    """Extract one of these archives unchanged. Python 3.14's default filter would reject a node's absolute links."""
+    with tarfile.open(archive) as tar:
+        tar.extraction_filter = lambda member, _: member  # Debian 12's Python has no `filter` argument.
+        tar.extractall(directory)

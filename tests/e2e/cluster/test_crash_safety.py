@@ -20,7 +20,7 @@ from tests.e2e import machines
 from tests.e2e.pods.test_images import build_sleeping_pod
 from tests.ports import free_ports
 from tests.soak import SOAKING
-from tests.stored import FORMATS, write
+from tests.stored import FORMATS, extract_archive, write
 from tests.stored.reservation import reserve_cluster
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a real cluster needs root")
@@ -85,7 +85,7 @@ def small(shared: Site) -> Site:
 def stored(tmp_path: Path) -> Iterator[Site]:
     """Yield a site whose input is the state directory of a cluster in the oldest stored format."""
     with reserve_cluster(write.NAME, write.ENCRYPTION.parent), prepare_site(tmp_path, write.NAME) as site:
-        shutil.unpack_archive(FORMATS[0], tmp_path / "in")
+        extract_archive(FORMATS[0], tmp_path / "in")
         shutil.copy(tmp_path / "in" / "encryption.json", write.ENCRYPTION)
         yield site
 

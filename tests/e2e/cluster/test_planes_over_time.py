@@ -17,7 +17,7 @@ from argosy.deploy.linux import netns
 from tests.e2e import clients
 from tests.e2e.machines import Machine, create_machines
 from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments, wait_for_endpoints
-from tests.stored import PLANES, write_planes
+from tests.stored import PLANES, extract_archive, write_planes
 from tests.stored.reservation import lock_name
 
 pytestmark = pytest.mark.soak
@@ -139,7 +139,7 @@ def archived_names() -> Iterator[None]:
 @pytest.mark.parametrize("archive", PLANES, ids=lambda path: path.name)
 def test_control_planes_start_from_archived_state(machines: list[Machine], archive: Path, tmp_path: Path) -> None:
     """All start at once, as after a power cut."""
-    shutil.unpack_archive(archive, tmp_path)
+    extract_archive(archive, tmp_path)
     write_planes.assign_names(machines)
     for machine in machines:
         shutil.copytree(tmp_path / machine.name, machine.layout.state_dir)

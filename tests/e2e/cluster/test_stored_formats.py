@@ -17,7 +17,7 @@ from argosy.deploy.spec import addon_objects
 from argosy.objects import meta
 from argosy.testing import Cluster
 from tests.root import ROOT
-from tests.stored import FORMATS, write
+from tests.stored import FORMATS, extract_archive, write
 from tests.stored.reservation import reserve_cluster
 
 OLDEST, *LATER = FORMATS
@@ -30,7 +30,7 @@ def opened(request: pytest.FixtureRequest, tmp_path: Path, cluster_kubectl: str)
     """Start a cluster from archived state. Yield it with the objects that it held when it stopped, by list path."""
     if os.geteuid() != 0:
         pytest.skip("a real cluster needs root")
-    shutil.unpack_archive(request.param, tmp_path)
+    extract_archive(request.param, tmp_path)
     cluster = Cluster(write.NAME, tmp_path / "kubeconfig", cluster_kubectl)
     with reserve_cluster(write.NAME, write.ENCRYPTION.parent):
         try:

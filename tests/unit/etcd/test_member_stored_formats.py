@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import itertools
 import json
-import shutil
 
 import pytest
 
@@ -18,7 +17,7 @@ from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import RpcError, wait_ready
 from tests.ports import free_ports
 from tests.scene import scene, virtual_time
-from tests.stored import FORMATS, MEMBERS, USERS
+from tests.stored import FORMATS, MEMBERS, USERS, extract_archive
 from tests.stored.write_members import FOUNDERS, KEYS, KNOWN, unpack
 from tests.stored.write_users import ADDRESS, config
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
@@ -52,7 +51,7 @@ async def read_registry(folder):
 
 @pytest.mark.parametrize("archive", FORMATS, ids=lambda path: path.name)
 def test_every_object_is_readable_from_each_stored_format(archive, tmp_path):
-    shutil.unpack_archive(archive, tmp_path)
+    extract_archive(archive, tmp_path)
     found = asyncio.run(asyncio.wait_for(read_registry(tmp_path), 30))
     stored = {}
     for item in found:
@@ -72,7 +71,7 @@ def test_every_object_is_readable_from_each_stored_format(archive, tmp_path):
 
 @pytest.mark.parametrize("archive", USERS, ids=lambda path: path.name)
 def test_users_are_readable_from_stored_formats(archive, tmp_path):
-    shutil.unpack_archive(archive, tmp_path)
+    extract_archive(archive, tmp_path)
 
     async def log_in():
         network = MemoryNetwork(SeededRng(1))

@@ -14,9 +14,11 @@ async def probe_against_response(answer: bytes, use: Callable[[int], Awaitable[P
             await reader.readuntil(b"\r\n\r\n")
             writer.write(answer)
             await writer.drain()
-            if answer:
-                writer.close()
+            if not answer:
+                await reader.read()  # Stay silent until the client gives up.
         except (OSError, asyncio.IncompleteReadError):
+            pass
+        finally:
             writer.close()
 
     server = await asyncio.start_server(handle, "127.0.0.1", 0)
