@@ -2,8 +2,8 @@
 
     python -m tests.versions [lowest] [newest] [--newest-python PATH]
 
-Each gets a temporary environment, in which the unit tests that exercise the libraries run and a real cluster starts.
-This needs root and the package index.
+Each gets a temporary environment, in which the unit tests that exercise the libraries and asyncio run and a real
+cluster starts. This needs root and the package index.
 """
 
 from __future__ import annotations
@@ -38,6 +38,8 @@ UNIT_TESTS = (
             "base/test_optional_dependencies.py",
             "wire/test_pki.py",
             "cel",
+            "simulation/core",
+            "tasks",
             "yaml_io",
             "wire/http2/test_headers.py",
         )
@@ -49,6 +51,7 @@ UNIT_TESTS = (
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("client_ca_list", "bodies", "connections", "http2")),
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("long_lists", "watches")),
     f"{_API_SERVER}/edges/streaming/test_routes.py",
+    f"{_API_SERVER}/state/storage/test_etcd.py",
     f"{_API_SERVER}/types/patch/test_json_patch.py",
     f"{_API_SERVER}/types/schema/test_definitions.py",
     *(f"{_TRIGGERS}/test_{name}.py" for name in ("redis", "kafka", "mysql", "postgresql", "rabbitmq")),

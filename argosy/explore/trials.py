@@ -18,6 +18,7 @@ from argosy.explore.core.trace import Ref
 from argosy.explore.learning import Learning
 from argosy.explore.pool import Pool
 from argosy.explore.run.job import Job, Outcome
+from argosy.tasks import background
 
 MAX_REPLAYS: Final = 3
 """How often a failure is replayed before it is dismissed. Some bugs are races that the fault only makes likely."""
@@ -139,7 +140,7 @@ class Trials:
             self._remember_race(replay)
             if replay.failure is None or not replay.is_tested or not have_same_cause(failure, replay.failure):
                 continue
-            clean = await asyncio.shield(control) if control else Outcome()
+            clean = await background.shield(control) if control else Outcome()
             if clean.error:
                 return self._note_error(f"The run without a fault that should confirm {point}", clean)
             confirmed = subtract(replay.failure, [clean.failure] if clean.failure else [])

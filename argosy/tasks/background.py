@@ -16,6 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import functools
+import sys
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Final, ParamSpec, TypeVar
@@ -114,6 +115,24 @@ async def cancel_and_wait(*tasks: asyncio.Future[Any]) -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _shield_quietly(work: asyncio.Future[T]) -> T:
+    try:
+        if not work.done():
+            await asyncio.wait([work])
+    except asyncio.CancelledError:
+        if work.done() and not work.cancelled():
+            work.exception()  # Work that has already failed gives its owner no chance to retrieve the error.
+        raise
+    return work.result()
+
+
+shield = _shield_quietly if sys.version_info >= (3, 14) else asyncio.shield  # noqa: TID251
+"""Await a future without cancelling it if the caller is cancelled. A later error is left to whoever holds the future.
+
+Since Python 3.14, `asyncio.shield` reports such an error even if it is handled, and that would fail a simulation.
+"""
 
 
 def essential_callback(callback: Callable[P, None]) -> Callable[P, None]:

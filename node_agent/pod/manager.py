@@ -221,7 +221,7 @@ class PodManager:
             task.cancel()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(WORKER_STOP_TIMEOUT_S):
-                await asyncio.shield(asyncio.gather(*tasks, return_exceptions=True))
+                await background.shield(asyncio.gather(*tasks, return_exceptions=True))
 
     async def _clean_up_orphans(self, relister: Relister) -> None:
         """Stop the running pods that no longer exist in the API server, and remove the cgroups, volumes and files of

@@ -15,6 +15,7 @@ from google.protobuf.message import DecodeError
 
 from argosy.node_agent.runtime import interface as rt
 from argosy.pb import containerd_events_pb2 as events_pb
+from argosy.tasks import background
 from argosy.wire.rpc import Channel, Code, RpcError
 
 DOWNLOADS_METHOD = "/containerd.services.content.v1.Content/ListStatuses"
@@ -58,7 +59,7 @@ async def await_unless_stalled(
         while still_s < (STALLED_DOWNLOAD_TIMEOUT_S if before else NO_ACTIVITY_TIMEOUT_S):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(PROGRESS_POLL_INTERVAL_S):
-                    return await asyncio.shield(task)
+                    return await background.shield(task)
             now = await active_downloads(channel)
             if now is None:
                 still_s = min(

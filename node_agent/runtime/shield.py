@@ -12,6 +12,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Final, ParamSpec, TypeVar
 
 from argosy import logs
+from argosy.tasks import background
 
 log = logs.get("node_agent.runtime.shield")
 
@@ -36,7 +37,7 @@ def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
         cancelled: asyncio.CancelledError | None = None
         while True:
             try:
-                result = await asyncio.shield(task)
+                result = await background.shield(task)
                 break
             except asyncio.CancelledError as error:
                 if task.cancelled():
@@ -66,7 +67,7 @@ def continue_in_background(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]
         _LEFT.add(task)
         task.add_done_callback(_LEFT.discard)
         try:
-            return await asyncio.shield(task)
+            return await background.shield(task)
         except asyncio.CancelledError:
             task.add_done_callback(
                 lambda _: _log_orphaned_error(method.__name__, None if task.cancelled() else task.exception())

@@ -11,6 +11,8 @@ import threading
 from collections.abc import Callable
 from typing import Any, Final, ParamSpec, TypeVar
 
+from argosy.tasks import background
+
 P = ParamSpec("P")
 T = TypeVar("T")
 
@@ -38,7 +40,7 @@ async def call_with_timeout(
         pending = _pending_calls[call_key] = _start(path, call_key, lambda: call(*args, **kwargs))
     try:
         async with asyncio.timeout(timeout_s):
-            result: T = await asyncio.shield(pending)
+            result: T = await background.shield(pending)
             return result
     except TimeoutError:
         raise OSError(errno.ETIMEDOUT, "the file system is not responding", path) from None

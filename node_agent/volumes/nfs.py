@@ -16,6 +16,7 @@ from typing import Final
 from argosy.node_agent.volumes import mount_options, mounts
 from argosy.node_agent.volumes.source import VolumeContext
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 PLUGIN_DIR_NAME: Final = "kubernetes.io~nfs"
 MOUNT_TIMEOUT_S: Final = 150.0
@@ -85,7 +86,7 @@ async def _run(mount_args: list[str]) -> tuple[str, str]:
     )
     try:
         # If cancelled during startup, asyncio would kill mount but not its helper.
-        process = await asyncio.shield(starting)
+        process = await background.shield(starting)
         async with asyncio.timeout(MOUNT_TIMEOUT_S):
             _, output = await process.communicate()
         return f"exit status {process.returncode}", output.decode(errors="replace").strip()[:MAX_OUTPUT_CHARS]

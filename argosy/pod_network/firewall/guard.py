@@ -20,6 +20,7 @@ from argosy.pod_network.firewall.filter_tables import FilterTable, may_be_host_f
 from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from argosy.pod_network.fixed_tables import BRIDGE_TABLE, StaticNftTable, has_br_netfilter
 from argosy.pod_network.kernel import KernelError
+from argosy.tasks import background
 
 log = logs.get("pod_network.firewall.guard")
 
@@ -66,7 +67,7 @@ class FirewallGuard:
             self._check_needed.clear()
             checking = asyncio.ensure_future(asyncio.to_thread(self.restore_and_check))
             try:
-                problems = await asyncio.shield(checking)
+                problems = await background.shield(checking)
             except asyncio.CancelledError:
                 await checking  # Otherwise the thread could add rules after the caller has removed them.
                 raise

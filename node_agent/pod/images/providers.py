@@ -25,6 +25,7 @@ from argosy.node_agent.runtime.interface import RegistryAuth
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.images.providers")
 
@@ -151,7 +152,7 @@ class CredentialProviders:
                 self._call_provider(provider, image, identity), name=provider.name
             )
             self._in_flight[key].add_done_callback(lambda task: self._done(key, task))
-        return await asyncio.shield(self._in_flight[key])
+        return await background.shield(self._in_flight[key])
 
     def _done(self, key: Hashable, task: asyncio.Task[ProviderResponse]) -> None:
         del self._in_flight[key]

@@ -129,7 +129,7 @@ class CsiManager:
                 measuring.append(self._start(self._measure(item), "measure a volume"))
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(USAGE_WAIT_S):
-                await asyncio.shield(asyncio.gather(*measuring, return_exceptions=True))
+                await background.shield(asyncio.gather(*measuring, return_exceptions=True))
 
     async def _measure(self, publication: Publication) -> None:
         place = publication.paths
@@ -171,7 +171,7 @@ class CsiManager:
         if names:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(UNSTAGE_WAIT_S):
-                    await asyncio.shield(asyncio.gather(*ending, return_exceptions=True))
+                    await background.shield(asyncio.gather(*ending, return_exceptions=True))
                     await self._in_use.wait_written()
 
     def _start_reconciler(self, name: str) -> None:

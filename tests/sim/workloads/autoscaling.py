@@ -21,6 +21,7 @@ from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 from tests.sim.patience import retry_until_done
 from tests.sim.world import ADDED_NODE_CPUS, IMAGE, World
 
@@ -74,7 +75,7 @@ class Machines:
 
     async def stop(self, name: str) -> None:
         """Stop a node completely, even if the caller is cancelled meanwhile."""
-        await asyncio.shield(asyncio.get_running_loop().create_task(self._stop(name)))
+        await background.shield(asyncio.get_running_loop().create_task(self._stop(name)))
 
     async def _stop(self, name: str) -> None:
         await self._world.leave(name)

@@ -26,7 +26,7 @@ class KeyRefresh:
         """Fetch the keys again. Concurrent callers share one fetch."""
         if self._task is None or self._task.done():
             self._task = background.spawn(self._fetch_when_due(), "key refresh")
-        await asyncio.shield(self._task)
+        await background.shield(self._task)
 
     def cancel(self) -> None:
         if self._task is not None:

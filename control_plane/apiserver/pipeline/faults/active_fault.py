@@ -41,7 +41,7 @@ async def run_as_server(work: Coroutine[Any, Any, T]) -> T:
 
     Its etcd writes are then neither cancelled with that request nor attributed to it in a cluster recording.
     """
-    return await asyncio.shield(contextvars.Context().run(background.spawn, work, "api-fault"))
+    return await background.shield(contextvars.Context().run(background.spawn, work, "api-fault"))
 
 
 class ActiveFault:

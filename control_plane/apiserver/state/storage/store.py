@@ -31,6 +31,7 @@ from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags, s
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
+from argosy.tasks import background
 
 _NO_KEY: Final = b"/registry"
 """A key that is never written, so reading it is a cheap way to get the current revision."""
@@ -263,7 +264,7 @@ class EtcdStorage:
         if self._next_reading is None:
             self._next_reading = asyncio.create_task(self._read_revision(self._reading))
             self._next_reading.add_done_callback(_consume_exception)
-        return await asyncio.shield(self._next_reading)
+        return await background.shield(self._next_reading)
 
     async def _read_revision(self, before: asyncio.Task[int] | None) -> int:
         if before is not None and not before.done():

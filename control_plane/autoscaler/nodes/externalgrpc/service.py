@@ -32,6 +32,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.pb import externalgrpc_pb2 as pb
+from argosy.tasks import background
 from argosy.wire.rpc import Call, Code, Methods, Network, RpcError, Tls, Unary
 
 log = logs.get("autoscaler.nodes.externalgrpc")
@@ -143,7 +144,7 @@ class _Service:
         task = self._read_task
         if task is None or (task.done() and (task.cancelled() or task.exception())):
             task = self._read_task = asyncio.ensure_future(self._read())
-        return await asyncio.shield(task)
+        return await background.shield(task)
 
     async def _read(self) -> _IndexedSnapshot:
         snapshot = await read_provider_snapshot(self._provider)
