@@ -38,6 +38,7 @@ UNIT_TESTS = (
             "base/test_optional_dependencies.py",
             "wire/test_pki.py",
             "cel",
+            "recording",
             "simulation/core",
             "tasks",
             "yaml_io",
