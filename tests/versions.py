@@ -21,8 +21,11 @@ from pathlib import Path
 from tests.root import ROOT
 
 RESOLUTIONS = {"lowest": "lowest-direct", "newest": "highest"}
-EXTRAS = ("cluster", "keda", "aws", "gcp", "azure")
-TOOLS = ("pip", "pytest", "pytest-timeout", "hypothesis", "dnslib", "confluent-kafka", "moto", "flask-cors")
+EXTRAS = ("cluster", "keda", "tracing", "aws", "gcp", "azure")
+TOOLS = (
+    *("pip", "pytest", "pytest-timeout", "hypothesis"),
+    *("dnslib", "confluent-kafka", "moto", "flask-cors", "pydantic"),
+)
 """What the tests below need beyond the libraries. These are always as new as the libraries allow."""
 
 _API_SERVER = "control_plane/apiserver"
@@ -38,7 +41,11 @@ UNIT_TESTS = (
             "base/test_optional_dependencies.py",
             "wire/test_pki.py",
             "cel",
+            "custom_resources",
+            "daemon/test_tracing.py",
+            "operators",
             "recording",
+            "sdk",
             "simulation/core",
             "tasks",
             "yaml_io",
@@ -51,6 +58,7 @@ UNIT_TESTS = (
     ),
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("client_ca_list", "bodies", "connections", "http2")),
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("long_lists", "watches")),
+    f"{_API_SERVER}/edges/rpc",
     f"{_API_SERVER}/edges/streaming/test_routes.py",
     f"{_API_SERVER}/state/storage/test_etcd.py",
     f"{_API_SERVER}/types/patch/test_json_patch.py",
