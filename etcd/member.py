@@ -332,7 +332,7 @@ class Member:
         self._admission.renew_mark_if_due()
         limit = max(self.config.snapshot_bytes, self.state_machine.history.size_bytes)
         is_overdue = self.state_machine.uses_extended_commands and not self._snapshots.has_extended_format
-        if self._wal.since_snapshot_bytes > limit or is_overdue:
+        if self._wal.since_snapshot_bytes > limit or is_overdue or self._snapshots.is_wanted:
             self.raft.request_snapshot()
 
     def _spawn(self, work: object) -> asyncio.Task[None]:

@@ -8,6 +8,8 @@ Every message between `syncobj.RaftEngine` and the peer links passes through her
 - Entries that a follower already has with the same term are stripped from the message, because pysyncobj would
   truncate the log from the first of them, acknowledged or not. The remaining entries are conflicting or new.
 - A message's commit index is clamped to the last entry that the message itself shows to match the leader's log.
+- The entry that stands for a restored snapshot is never replicated, because it does not hold the restored data. The
+  follower gets the snapshot instead. Both sides check this, so either may run a release that does not.
 - Votes from non-voters and acknowledgements from non-members are not counted. A membership change is never accepted
   as a forwarded command, and never sent to a release that would skip it. `admission` has already decided which peers
   are heard at all.
@@ -18,12 +20,13 @@ of life. So commit notifications get no response.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import PeerSender
 from argosy.etcd.consensus.syncobj import DENIED, RaftEngine, RaftNode
-from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE
+from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE, RESTORED_INDEX, RESTORED_TERM, LogEntry
 from argosy.etcd.storage.wal import Wal
 from argosy.host import Clock
 
@@ -87,6 +90,8 @@ class RaftGuard:
             # The log position of a forwarded command is useless without the entry, which is sent soon.
             self._hold(node.id, messages.encode(message))
             return True
+        elif skips_restored_data(message.get("entries", ())):
+            message = {**message, "entries": [], "prevLogTerm": None}
         return self._send(node.id, messages.encode(messages.from_pysyncobj(message)))
 
     def set_peer_outdated(self, peer: str, is_outdated: bool) -> None:
@@ -158,6 +163,8 @@ class RaftGuard:
             denial = messages.ApplyCommandResponse(message.request_id, error=DENIED)
             self._send(node.id, messages.encode(denial))
             return
+        if isinstance(message, messages.AppendEntries) and skips_restored_data(message.entries):
+            message = messages.AppendEntries(message.term, message.commit_index, [], message.prevLogIdx, None)
         if self._is_routine(node, message):
             return
         decoded = messages.to_pysyncobj(message)
@@ -226,6 +233,16 @@ class RaftGuard:
         self._successes.pop(peer, None)
         self._last_success = _NO_SUCCESS
         self._deferred_acks = [(to, ack) for to, ack in self._deferred_acks if to != peer]
+
+
+def skips_restored_data(entries: Sequence[LogEntry]) -> bool:
+    """Return whether these entries begin with the one that stands for a restored snapshot.
+
+    The entry before it matches every empty log, so an empty follower would accept them and lack the restored data.
+    Such a message is given a previous term that matches nothing. The follower then asks for the log's first entry,
+    and the leader responds with its snapshot.
+    """
+    return bool(entries) and entries[0][2] == RESTORED_TERM and entries[0][1] == RESTORED_INDEX
 
 
 def _has_change(message: dict[str, Any]) -> bool:

@@ -1,7 +1,8 @@
 """Initialises a new member's data directory from a snapshot file, like `etcdctl snapshot restore`.
 
 All members of the new cluster start from the same file. Their logs start identically and in term 0, so they treat
-each other as new members (argosy.etcd.consensus.admission).
+each other as new members (argosy.etcd.consensus.admission). The data is only in the snapshot, so a member that
+starts empty must get that instead of the log's first entries (argosy.etcd.consensus.raft_guard).
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from argosy import logs
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.syncobj import EMPTY_ENTRY
 from argosy.etcd.snapshot_file.contents import BadSnapshotFile, SnapshotFileContents
-from argosy.etcd.storage.entries import LogEntry
+from argosy.etcd.storage.entries import RESTORED_INDEX, RESTORED_TERM, LogEntry
 from argosy.etcd.storage.snapshot import EXTENDED_FORMAT, PLAIN_FORMAT, SnapshotHeader, write_snapshot
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.writers import DiskJob, DoneCallback
@@ -40,7 +41,7 @@ def restore_initial_snapshot(disk: Disk, config: Config, wal: Wal) -> None:
             raise BadSnapshotFile(f"{path}: --bump-revision {config.bump_revision} is out of range")
         if config.bump_revision:
             contents.bump_revision(config.bump_revision)
-        entries: list[LogEntry] = [(EMPTY_ENTRY, 1, 0), (EMPTY_ENTRY, 2, 0)]
+        entries: list[LogEntry] = [(EMPTY_ENTRY, 1, 0), (EMPTY_ENTRY, RESTORED_INDEX, RESTORED_TERM)]
         head = SnapshotHeader(
             format=EXTENDED_FORMAT if contents.users else PLAIN_FORMAT,
             cluster_id=config.cluster_id(),

@@ -16,6 +16,8 @@ LogEntry = tuple[bytes, int, int]
 """A log entry in pysyncobj's format: command, index, term."""
 MEMBER_CHANGE_ENTRY_TYPE = 2
 """The first byte of a membership change entry. The number is pysyncobj's."""
+RESTORED_INDEX, RESTORED_TERM = 2, 0
+"""The position of the entry that stands for a restored snapshot file. No leader appends an entry in term 0."""
 _MEMBERS = bytes([MEMBER_CHANGE_ENTRY_TYPE])
 
 

@@ -183,6 +183,8 @@ class SnapshotManager:
         self.on_restored: Callable[[], None] = lambda: None
         self.cluster_nodes: set[object] = set()
         self.size_bytes = 0
+        self.is_wanted = False
+        """Whether a follower needs a snapshot and there is none on disk."""
         self.has_extended_format = False
         """Whether the snapshot on disk has the format that older releases reject."""
         self._disk = disk
@@ -296,7 +298,10 @@ class SnapshotManager:
         """Return the next snapshot chunk for a lagging follower as (data, is first, is last), or None if none can be
         sent now.
         """
-        if self._state == _SERIALIZING or self.is_congested(node) or not self._disk.exists(self._file):
+        if self._state == _SERIALIZING or self.is_congested(node):
+            return None
+        if not self._disk.exists(self._file):
+            self.is_wanted = True
             return None
         found = self._outgoing.get(node)
         file, offset = found if found is not None else (self._disk.open(self._file), 0)
@@ -366,6 +371,7 @@ class SnapshotManager:
 
     def _publish(self, path: str, header: SnapshotHeader) -> None:
         self.has_extended_format = header.format == EXTENDED_FORMAT
+        self.is_wanted = False
         self._disk.rename(path, self._file)
         self._disk.sync_dir(self._directory)
         file = self._disk.open(self._file)

@@ -7,8 +7,11 @@ from collections.abc import Mapping, Sequence
 
 from argosy.etcd.snapshot_file.bolt_writer import BoltWriter, Bucket
 from argosy.etcd.snapshot_file.buckets import SnapshotMetadata, build_buckets
-from argosy.etcd.state.machine import StateMachine
+from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.host import Disk
+from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core.disk import SimDisk
+from tests.unit.etcd.changing_cluster import ReconfigurableCluster
 
 
 def write(disk: Disk, path: str, written: Sequence[Bucket], *, with_digest: bool = True) -> None:
@@ -35,3 +38,20 @@ def write_tables(disk: Disk, path: str, tables: Mapping[bytes, Mapping[bytes, by
     """Write a snapshot file with exactly these buckets, to imitate files that only upstream etcd produces."""
     written = [Bucket(name, lambda pairs=pairs: sorted(pairs.items())) for name, pairs in sorted(tables.items())]  # type: ignore[misc]
     write(disk, path, written)
+
+
+def machine_with(values: Mapping[bytes, bytes]) -> StateMachine:
+    machine = StateMachine()
+    for key, value in values.items():
+        machine.apply(CommandKind.PUT, pb.PutRequest(key=key, value=value).SerializeToString())
+    return machine
+
+
+def start_restored_cluster(values: Mapping[bytes, bytes]) -> ReconfigurableCluster:
+    """Start a cluster whose only member, m1, is restored from a snapshot file with these keys."""
+    cluster = ReconfigurableCluster(1, (), initial_snapshot="/f", snapshot_bytes=1 << 20)
+    cluster.founders, cluster.disks["m1"] = ("m1",), SimDisk()
+    save(cluster.disks["m1"], "/f", machine_with(values))
+    cluster.boot("m1")
+    del cluster.flags["initial_snapshot"]
+    return cluster
