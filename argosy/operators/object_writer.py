@@ -8,7 +8,7 @@ only record of an external resource.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -86,8 +86,15 @@ class ObjectWriter:
         if last is not None and not _is_older(self._cached.informer.get(key) or {}, last):
             del self._last_writes[key]
 
-    async def set_finalizers(self, obj: JsonObject, *, add: str = "", remove: Collection[str]) -> JsonObject | None:
-        """Add one finalizer and remove others. Return the object, or None if it is gone.
+    async def set_finalizers(
+        self,
+        obj: JsonObject,
+        *,
+        add: str = "",
+        remove: Collection[str],
+        annotations: Mapping[str, str | None] | None = None,
+    ) -> JsonObject | None:
+        """Add one finalizer, remove others and patch annotations. Return the object, or None if it is gone.
 
         Raises ApiError 409 if one is to be added and the object has changed, because it may no longer need it.
         """
@@ -96,7 +103,11 @@ class ObjectWriter:
             wanted = [each for each in meta.finalizers(current) if each not in remove]
             if add and add not in wanted:
                 wanted.append(add)
-            return {} if wanted == list(meta.finalizers(current)) else {"metadata": {"finalizers": wanted}}
+            patch: JsonObject = {} if wanted == list(meta.finalizers(current)) else {"finalizers": wanted}
+            stored = meta.annotations(current)
+            if changed := {name: value for name, value in (annotations or {}).items() if stored.get(name) != value}:
+                patch["annotations"] = changed
+            return {"metadata": patch} if patch else {}
 
         return await self._update(meta.key(obj), obj, patch_for, max_conflicts=0 if add else MAX_CONFLICTS)
 

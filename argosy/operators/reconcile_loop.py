@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import enum
+import functools
 import math
 from collections.abc import Iterable
 from typing import Any, ClassVar, Final, NamedTuple
@@ -16,7 +17,7 @@ from typing import Any, ClassVar, Final, NamedTuple
 from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.controller import Context, Controller
-from argosy.objects import meta, selectors
+from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.operators import status, threads
@@ -25,7 +26,7 @@ from argosy.operators.object_writer import ObjectWriter, UnsavedStatus, is_trans
 from argosy.operators.own_writes import FollowUps, OwnWrites, Progress, progress_between
 from argosy.operators.reconciler import PermanentError, Reconciler, Surroundings, all_watches
 from argosy.operators.triggers import Triggers, passes_filter
-from argosy.operators.unselected import Unselected
+from argosy.operators.unselected import Unselected, can_be_left
 from argosy.operators.user_code import UserCode
 from argosy.work_queue import WorkQueue
 
@@ -89,9 +90,10 @@ class ReconcileLoop(Controller[Any]):
         self._user_code = UserCode(context.client, declared.workers)
         self._finalizers = frozenset(filter(None, (declared.finalizer, *declared.former_finalizers)))
         self._unselected: Unselected | None = None
-        if declared.labels and self._finalizers:
-            everything = context.informers.metadata_of(self._primary.type.name)
-            self._unselected = Unselected(self._primary, everything, self._finalizers, self.queue.add)
+        if self._finalizers and can_be_left(self._primary):
+            self._unselected = Unselected(
+                declared, self.operator_name, self._primary, context.informers, self._own_writes
+            )
         surroundings = Surroundings(self.operator_name, self._caches, self._user_code, self.events, self.host.clock)
         self._reconciler = declared._create(surroundings, self.config, logs.get(self.name))
         Triggers(self.name, self._caches, self._own_writes).connect(self._reconciler)
@@ -101,17 +103,16 @@ class ReconcileLoop(Controller[Any]):
         """The number of objects that are reconciled concurrently, as set on the Reconciler class."""
         return self.reconciler_class.workers
 
-    def join(self, loops: Iterable[ReconcileLoop], unsaved: dict[str, UnsavedStatus]) -> None:
-        """Learn of the operator's other loops, and take over the statuses that an earlier term could not save."""
+    def join(self, loops: Iterable[ReconcileLoop], unsaved: dict[str, UnsavedStatus], namespace: str) -> None:
+        """Learn the operator's namespace and other loops, and take over the statuses that an earlier term left."""
         self._objects.unsaved = unsaved
         for key in unsaved:
             self.queue.add(key)
         if self._unselected is not None:
-            self._unselected.others = [
-                selectors.parse(each.reconciler_class.labels)
-                for each in loops
-                if str(each._primary.type) == str(self._primary.type) and each._finalizers & self._finalizers
-            ]
+            same_type = [each for each in loops if str(each._primary.type) == str(self._primary.type)]
+            others = [each for each in same_type if each is not self and each._finalizers & self._finalizers]
+            trackers = [each._unselected for each in others if each._unselected is not None]
+            self._unselected.join(namespace, trackers, [each._primary for each in others if each._unselected is None])
 
     async def run(self) -> None:
         """Wait for all of the Reconciler's informers to sync, then process the work queue until cancelled."""
@@ -146,7 +147,7 @@ class ReconcileLoop(Controller[Any]):
             raise
         self._own_writes.end(key, failed=False)
         if self._primary.informer.get(key) is None:
-            if again_s is None:
+            if again_s is None and not (self._unselected is not None and self._unselected.is_held(key)):
                 self._forget(key)
         elif period_s := self.reconciler_class.resync_period_s:
             self.queue.add_after(key, period_s * (1 - RESYNC_JITTER * self.host.rng.random()))
@@ -171,8 +172,33 @@ class ReconcileLoop(Controller[Any]):
         lacks_finalizer = declared.finalizer and declared.finalizer not in meta.finalizers(obj)
         if lacks_finalizer and self._copy_for(Step.RECONCILE, obj) is None:
             return None  # Nothing is created for an invalid object, so it needs no cleanup.
-        obj = await self._objects.set_finalizers(obj, add=declared.finalizer, remove=declared.former_finalizers)
+        obj = await self._hold(obj)
         return None if obj is None or meta.is_deleting(obj) else await self._run(Step.RECONCILE, obj)
+
+    async def _hold(self, obj: JsonObject) -> JsonObject | None:
+        """Store the finalizer, and its holder if the object can leave the cache. Return None if it is gone."""
+        declared = self.reconciler_class
+        write = functools.partial(
+            self._objects.set_finalizers, obj, add=declared.finalizer, remove=declared.former_finalizers
+        )
+        if self._unselected is None or not (claim := self._unselected.claim(obj)):
+            return await write()
+        try:
+            written = await write(annotations=claim)
+        except ApiError as error:
+            if is_transient(error):
+                raise
+            # An admission policy that forbids the annotation must not stop the reconciler.
+            written = await write()
+            log.warning(
+                "cannot record the finalizer's holder", controller=self.name, key=meta.key(obj), error=error.message
+            )
+        self._unselected.note_claimed(meta.key(obj))
+        return written
+
+    async def _remove_finalizers(self, obj: JsonObject) -> None:
+        holder = None if self._unselected is None or meta.is_deleting(obj) else self._unselected.release()
+        await self._objects.set_finalizers(obj, remove=self._finalizers, annotations=holder)
 
     async def _save_earlier_status(self, key: str) -> None:
         """Write the status that the last run could not save. Raises ApiError if the next run has to wait for that."""
@@ -194,7 +220,7 @@ class ReconcileLoop(Controller[Any]):
             return None
         obj = await self._primary.read(key)
         again_s = None
-        if obj is not None and unselected.needs_finalizing(obj, self._client.write_options().field_manager):
+        if obj is not None and await unselected.needs_finalizing(obj, self._client.write_options().field_manager):
             again_s = await self._finalize(obj)
         if again_s is None:
             unselected.forget(key)
@@ -205,7 +231,7 @@ class ReconcileLoop(Controller[Any]):
             return None
         if self.reconciler_class.finalizer:
             return await self._run(Step.FINALIZE, obj)
-        await self._objects.set_finalizers(obj, remove=self._finalizers)
+        await self._remove_finalizers(obj)
         return None
 
     def _copy_for(self, step: Step, obj: JsonObject) -> Any:
@@ -289,7 +315,7 @@ class ReconcileLoop(Controller[Any]):
             obj = await self._objects.save_status(attempt.key) or obj
         elif attempt.has_changed(result) and not self._finalizers.issuperset(meta.finalizers(obj)):
             await self._try_to_save(attempt, result)
-        await self._objects.set_finalizers(obj, remove=self._finalizers)
+        await self._remove_finalizers(obj)
         self._objects.unsaved.pop(attempt.key, None)
 
     def _keep_status(self, attempt: Attempt, result: status.Salvaged) -> None:

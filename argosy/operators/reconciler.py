@@ -121,6 +121,8 @@ class Reconciler(Generic[T]):
     """A name such as `example.com/cleanup`. If it is set, objects are not deleted until `finalize` has succeeded."""
     former_finalizers: ClassVar[tuple[str, ...]] = ()
     """The finalizers of earlier versions. They are replaced with `finalizer`, or removed if there is none."""
+    finalize_unselected: ClassVar[bool] = False
+    """Whether `finalize` also runs for a live object that stops matching `labels`, which then loses its data."""
     event_filter: ClassVar[EventFilter | None] = None
     """A function of the old and the new object, such as `generation_changed`, that returns False to ignore an update.
     Creations, deletions and changes to finalizers are never ignored.
@@ -170,7 +172,7 @@ class Reconciler(Generic[T]):
         raise NotImplementedError
 
     async def finalize(self, obj: T, /) -> float | None:
-        """Clean up after an object that is being deleted or has stopped matching `labels`. This needs `finalizer`.
+        """Clean up after an object that is being deleted, even if it has left the selector. This needs `finalizer`.
 
         It may run more than once. Return None to remove the finalizer, or the seconds after which to run again.
         """

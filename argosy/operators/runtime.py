@@ -321,7 +321,9 @@ class Runtime:
         context = Context(self._declared.config, self._host, self._client)
         self._informers = OperatorInformers(self._client, self._host, self._watched, self._types)
         context.informers = self._informers
-        self._term = Term(context, self._unsaved, lambda: self._stop_by_s == math.inf and self._holds_lease())
+        self._term = Term(
+            context, self._unsaved, lambda: self._stop_by_s == math.inf and self._holds_lease(), self._namespace
+        )
         work = self._term.run(self._declared.controller_classes(), self._holds_lease)
         try:
             if (server := self._webhooks) is not None:

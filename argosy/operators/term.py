@@ -26,9 +26,12 @@ Unsaved = dict[type, dict[str, UnsavedStatus]]
 class Term:
     """Runs an operator's controllers once. `may_start` says whether a reconcile may begin."""
 
-    def __init__(self, context: Context[Any], unsaved: Unsaved, may_start: Callable[[], bool]) -> None:
+    def __init__(
+        self, context: Context[Any], unsaved: Unsaved, may_start: Callable[[], bool], namespace: str
+    ) -> None:
         self.controllers: list[Controller[Any]] = []
         self._context = context
+        self._namespace = namespace
         self._unsaved = unsaved
         self._may_start = may_start
         self._loops: list[ReconcileLoop] = []
@@ -79,4 +82,4 @@ class Term:
             each.queue.may_start = self._may_start
             each.queue.retries_terminating = True
         for loop in self._loops:
-            loop.join(self._loops, self._unsaved.setdefault(loop.reconciler_class, {}))
+            loop.join(self._loops, self._unsaved.setdefault(loop.reconciler_class, {}), self._namespace)

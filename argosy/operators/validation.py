@@ -41,6 +41,8 @@ def _check_attributes(reconciler: type[Reconciler[Any]]) -> None:
             raise ValueError(f"{name!r} is not a finalizer name such as example.com/cleanup")
     if reconciler.finalizer in reconciler.former_finalizers:
         raise ValueError("`former_finalizers` must not contain `finalizer`")
+    if reconciler.finalize_unselected and not reconciler.finalizer:
+        raise ValueError("`finalize_unselected` needs `finalizer` and `finalize`")
     if reconciler.workers < 1:
         raise ValueError("`workers` must be at least 1")
     for name in ("resync_period_s", "reconcile_timeout_s"):

@@ -45,9 +45,12 @@ class World(MemoryApi):
         return await self.client(MemoryNetwork(SeededRng(1)).host("operator"))
 
     @contextlib.asynccontextmanager
-    async def running(self, *reconcilers: type[Reconciler], leader_elect: bool = False) -> AsyncIterator["World"]:
-        declared = declaration_of(Operator("op", reconcilers, config=self))
-        runtime = Runtime(declared, OperatorOptions(leader_elect=leader_elect), await self.connect(), self.host)
+    async def running(
+        self, *reconcilers: type[Reconciler], leader_elect: bool = False, name: str = "op", namespace: str = ""
+    ) -> AsyncIterator["World"]:
+        declared = declaration_of(Operator(name, reconcilers, config=self))
+        options = OperatorOptions(leader_elect=leader_elect, own_namespace=namespace)
+        runtime = Runtime(declared, options, await self.connect(), self.host)
         task = asyncio.create_task(runtime.campaign())
         await asyncio.sleep(5)
         yield self

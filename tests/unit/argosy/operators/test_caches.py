@@ -209,6 +209,7 @@ async def test_a_final_status_is_saved_only_if_the_object_remains(
     class Finalizing(Recording):
         finalizer = "operators.test/cleanup"
         labels = "a=b"
+        finalize_unselected = True
 
         async def finalize(self, widget: Widget) -> None:
             widget.status.text = "released"
