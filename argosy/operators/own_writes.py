@@ -29,8 +29,6 @@ MAX_TICK_S: Final = 3600.0
 
 _TIME: Final = re.compile(rb"(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?|\b[12]\d{9}(\d{3}){0,3}\b(\.\d+)?")
 """A time of day, or a Unix time in any unit."""
-_NUMBER: Final = re.compile(rb"\b[0-9a-f][0-9a-f-]{7,}\b|(?<![\w-])-?\d[\d.]*(e-?\d+)?")
-"""A random ID, or a number that is not part of a name such as `step-2`."""
 
 
 class Change(NamedTuple):
@@ -124,7 +122,6 @@ class Progress(enum.Enum):
 
     NONE = enum.auto()
     TIMES = enum.auto()
-    NUMBERS = enum.auto()
     STATE = enum.auto()
 
 
@@ -134,9 +131,7 @@ def progress_between(old: JsonObject, new: JsonObject) -> Progress:
         return Progress.NONE
     before = _TIME.sub(b"", orjson.dumps(old, option=orjson.OPT_SORT_KEYS))
     after = _TIME.sub(b"", orjson.dumps(new, option=orjson.OPT_SORT_KEYS))
-    if before == after:
-        return Progress.TIMES
-    return Progress.NUMBERS if _NUMBER.sub(b"", before) == _NUMBER.sub(b"", after) else Progress.STATE
+    return Progress.TIMES if before == after else Progress.STATE
 
 
 class FollowUps:

@@ -13,8 +13,8 @@ from argosy.operators.watches import generation_changed
     ("progress", "wants_to_wait", "delays_s"),
     [
         (Progress.NONE, False, [None]),
-        (Progress.NUMBERS, True, [None]),
-        (Progress.NUMBERS, False, [0] * 30),
+        (Progress.TIMES, True, [None]),
+        (Progress.STATE, False, [0] * 30),
         (Progress.STATE, True, [0] * 20 + [None] * 2),
         (Progress.TIMES, False, [0, 30, 60, 120, 240, 480, 960, 1920, 3600, 3600]),
     ],
