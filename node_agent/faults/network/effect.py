@@ -116,9 +116,10 @@ class NetworkEffect:
             message = f"cannot intercept the pod's packets, which needs iptables and NFQUEUE: {describe_error(error)}"
             errors = {each.id: message for each in shaped}
         working = [each for each in injections if each.id not in errors]
-        old_sets = re.findall(r"set ((?:peers|live)\S*) \{", _list_rules(has_netem=False))
+        old_sets = re.findall(r"set ((?:peers|live|exits)\S*) \{", _list_rules(has_netem=False))
         try:
-            run_command(["nft", "-f", "-"], rules.build_script(working, links, old_sets, self._clock.monotonic()))
+            for transaction in rules.build_transactions(working, links, old_sets, self._clock.monotonic()):
+                run_command(["nft", "-f", "-"], transaction)
         except KernelError as error:
             self._undo()  # The old rules may include faults that have been healed.
             return {each.id: f"cannot install the packet rules: {describe_error(error)}" for each in injections}

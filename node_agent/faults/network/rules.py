@@ -9,6 +9,8 @@ therefore real addresses, also between pods of one node. A selected packet goes 
 
 Tables are flushed instead of recreated, because removing a hook drops the packets that the relay is holding. Sets
 that select packets are replaced instead of changed, because a packet in the old rules would see the new elements.
+A set is filled in an earlier transaction than the one that starts to use it, because some kernels, such as Linux
+6.18, publish the elements of an interval set after the rules. It is deleted after the transaction that stops.
 """
 
 from __future__ import annotations
@@ -56,24 +58,33 @@ class NetemLinks:
     """The names of the devices whose outgoing packets can be diverted, by ifindex."""
 
 
-def build_script(
+def build_transactions(
     injections: Sequence[Injection], links: NetemLinks, old_sets: Collection[str], now_s: float
-) -> list[str]:
-    """Return one transaction that replaces all rules. `old_sets` names the kernel's sets of peers and faults."""
+) -> list[list[str]]:
+    """Return the transactions that fill new sets, replace all rules, and delete those `old_sets` that are unused."""
     table = f"inet {TABLE}"
     peer_lists = {each.peers for each in injections if each.peers is not None}
     sets = {_set_name(peers, version): (peers, version) for peers in peer_lists for version in _PROTOCOLS}
-    lines = [f"add table {table}", f"flush table {table}"]
-    lines += [f"delete set {table} {name}" for name in old_sets if name not in sets]
+    filling = [f"add table {table}"]
     for name, (peers, version) in sets.items():
         if name not in old_sets:
-            lines += _add_set(name, f"type ipv{version}_addr; flags interval", _merge(peers, version))
+            filling += _add_set(name, f"type ipv{version}_addr; flags interval", _merge(peers, version))
+    live_set, exits_set = (
+        next(name for number in itertools.count() if (name := f"{prefix}-{number}") not in old_sets)
+        for prefix in ("live", "exits")
+    )
     live = [f"{number}{_timeout(each, now_s)}" for number, each in enumerate(injections, 1)]
-    live_set = next(name for number in itertools.count() if (name := f"live-{number}") not in old_sets)
-    lines += _add_set(live_set, "type mark; flags timeout", live)
-    lines += _add_set("exits", "type iface_index", list(map(str, links.exits)))
+    filling += _add_set(live_set, "type mark; flags timeout", live)
+    filling += _add_set(exits_set, "type iface_index", list(map(str, links.exits)))
+    removal = [f"delete set {table} {name}" for name in old_sets if name not in sets]
+    return [filling, _replace_rules(injections, links, live_set, exits_set), *([removal] if removal else [])]
+
+
+def _replace_rules(injections: Sequence[Injection], links: NetemLinks, live_set: str, exits_set: str) -> list[str]:
+    table = f"inet {TABLE}"
+    lines = [f"flush table {table}"]
     lines += _add_chain(table, "select", "", list(_select(injections, links, live_set)))
-    for hook, cannot_divert in (("input", ""), ("postrouting", "oif != @exits")):
+    for hook, cannot_divert in (("input", ""), ("postrouting", f"oif != @{exits_set}")):
         before = [
             "jump select",
             f"{_HAS_CLASS} {cannot_divert} meta priority != {_BRIDGED} {_TO_RELAY}",
@@ -174,7 +185,7 @@ def _merge(peers: tuple[str, ...], version: int) -> list[str]:
 
 
 def _add_set(name: str, definition: str, elements: Sequence[str]) -> list[str]:
-    lines = [f"add set inet {TABLE} {name} {{ {definition}; }}", f"flush set inet {TABLE} {name}"]
+    lines = [f"add set inet {TABLE} {name} {{ {definition}; }}"]
     return [*lines, f"add element inet {TABLE} {name} {{ {', '.join(elements)} }}"] if elements else lines
 
 

@@ -10,6 +10,7 @@ import socket
 import struct
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -20,6 +21,7 @@ from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.network import effect, netem_links
 from argosy.node_agent.faults.workers import Workers
 from argosy.shaping.shape import MAX_HELD_PACKETS
+from tests.nft_log import NftLog
 from tests.pod_lab import ADDRESSES, SERVICES, TIMEOUT_S, Lab, measure_bits_per_s, on_pod, open_lab, transit_s
 
 pytestmark = pytest.mark.root
@@ -100,6 +102,15 @@ def test_nothing_crosses_a_partition_while_its_peers_and_injector_change(lab: La
     finally:
         sender.stop("flood")
     assert not arrives(client, server)
+
+
+def test_sets_are_filled_before_rules_use_them_and_deleted_afterwards(
+    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    nft_log = NftLog(tmp_path, monkeypatch)
+    for peers in (PEERS, (*PEERS, "10.7.0.0/24"), PEERS):
+        assert lab.apply(on_pod("cut", PARTITION, peers=peers), on_pod("slow", DELAY, peers=PEERS[:1])) == {}
+    nft_log.assert_no_gap()
 
 
 def test_the_set_of_live_faults_is_replaced_instead_of_changed(lab: Lab) -> None:
