@@ -16,7 +16,7 @@ from argosy.base.errors import describe_error
 
 COMMAND_TIMEOUT_S: Final = 180.0
 MAX_STDERR_CHARS: Final = 2000
-RECENT_WRITER_PIDS: Final[deque[int]] = deque(maxlen=16)
+RECENT_WRITER_PIDS: Final[deque[int]] = deque(maxlen=64)
 """The PIDs of the latest commands that this process ran to write rules, so that its own changes can be recognized."""
 
 

@@ -1,4 +1,4 @@
-"""Turns the desired NetworkPolicy rules into nftables statements, applied in one transaction per change.
+"""Turns the desired NetworkPolicy rules into nftables statements, and applies each change at one moment.
 
 The table hooks into forwarding, after Service addresses are translated and before other filters. Traffic between pods
 on one node passes here too, because their bridge hands it up (`argosy.deploy.network.pod_bridge`). Traffic between a
@@ -12,7 +12,7 @@ from typing import Final
 
 from argosy.base.well_known import POD_BRIDGE
 from argosy.network_policy.policy import IpBlock, PodPeer
-from argosy.node_agent.network.command import CommandError, run
+from argosy.node_agent.network.nft_table import NftTable
 from argosy.node_agent.network_policy.compiler import (
     DIRECTIONS,
     AllowRule,
@@ -163,7 +163,7 @@ class PolicyTableState:
         ]
         lines += gone
         if desired.block_unknown_ips != self._hold:
-            lines.append(f"flush chain {NFT_TABLE} hold")
+            lines += [f"flush chain {NFT_TABLE} hold"] if self._hold else []
             lines += [
                 f"add rule {NFT_TABLE} hold {rule}"
                 for rule in (render_unknown_ip_rules() if desired.block_unknown_ips else ())
@@ -237,12 +237,12 @@ def render_element_changes(name: str, old: Mapping[str, str], new: Mapping[str, 
     return lines + ([f"add element {NFT_TABLE} {name} {{ {', '.join(come)} }}"] if come else [])
 
 
-class PolicyTable:
+class PolicyTable(NftTable):
     """The nftables table that enforces NetworkPolicies in this process's network namespace."""
 
     def __init__(self, prefix: Sequence[str] = (), *, uses_ipvs: bool = False) -> None:
         """Create the table's client. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
-        self._nft = [*prefix, "nft"]
+        super().__init__(NFT_TABLE, prefix)
         self._uses_ipvs = uses_ipvs
         self._held: PolicyTableState | None = None
 
@@ -251,25 +251,19 @@ class PolicyTable:
 
         May raise CommandError.
         """
-        held, lines = self._held, []
+        held, self._held = self._held, None
         if held is None:
-            held, lines = PolicyTableState(), render_empty_table(uses_ipvs=self._uses_ipvs)
-        lines += held.diff_to(desired)
-        if not lines:
-            return
-        self._held = None
-        await run([*self._nft, "-f", "-"], "\n".join(lines) + "\n")
+            held = PolicyTableState()
+            await self.replace(render_empty_table(uses_ipvs=self._uses_ipvs) + held.diff_to(desired))
+        else:
+            await self.update(held.diff_to(desired))
         self._held = held
 
     async def is_intact(self) -> bool:
         """Return whether the policy table's forward chain is still in the kernel, since another program may have
         flushed it.
         """
-        try:
-            found = await run([*self._nft, "list", "chain", *NFT_TABLE.split(), "forward"])
-        except CommandError:
-            return False
-        return "jump hold" in found
+        return await self.has_rule("forward", "jump hold")
 
     def invalidate(self) -> None:
         """Make the next `apply` rewrite the whole NetworkPolicy nftables table, instead of only its changes."""
@@ -278,4 +272,4 @@ class PolicyTable:
     async def remove(self) -> None:
         """Delete the NetworkPolicy nftables table if it exists. Raises CommandError on failure."""
         self._held = None
-        await run([*self._nft, "-f", "-"], f"add table {NFT_TABLE}\ndelete table {NFT_TABLE}\n")
+        await super().remove()

@@ -43,26 +43,6 @@ def selection_chain_name(kind: str, size: int) -> str:
     return f"{kind}-{size}"
 
 
-def render_table_reset(
-    family: IpFamily, found: Sequence[Mapping[str, Mapping[str, object]]], kept: Iterable[str]
-) -> list[str]:
-    """Return the statements that empty the table except for the `kept` session affinity sets.
-
-    `found` is nft's JSON listing of the table. If it is empty, the table is recreated.
-    """
-    table = f"{'ip' if family == 'IPv4' else 'ip6'} {TABLE_NAME}"
-    if not found:
-        return [f"add table {table}", f"delete table {table}", f"add table {table}"]
-    names = {kind: [str(item[kind]["name"]) for item in found if kind in item] for kind in ("chain", "map", "set")}
-    keep = set(kept)
-    # Remove references first: rules refer to everything, and maps refer to chains.
-    lines = [f"flush chain {table} {name}" for name in names["chain"]]
-    lines += [f"flush map {table} {name}" for name in names["map"]]
-    lines += [f"delete map {table} {name}" for name in names["map"]]
-    lines += [f"delete chain {table} {name}" for name in names["chain"]]
-    return lines + [f"delete set {table} {name}" for name in names["set"] if name not in keep]
-
-
 def render_base_rules(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
     """Return the statements that fill an empty table with the rules that exist regardless of Services."""
     ip = "ip" if family == "IPv4" else "ip6"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -11,6 +12,7 @@ from argosy.network_policy.policy import parse_pod, parse_policy
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.objects.types import JsonObject
+from tests.nft_log import NftLog
 from tests.scene import real_time, scene
 
 pytestmark = pytest.mark.root
@@ -80,3 +82,25 @@ async def test_every_kind_of_rule_is_taken_changed_and_removed(*, prefix: list[s
     assert "jump to-" not in ruleset() and "set peer-" not in ruleset() and await table.is_intact()
     await table.remove()
     assert ruleset() == "" and not await table.is_intact()
+
+
+@scene(real_time)
+async def test_changes_and_restarts_leave_no_gap(
+    *, prefix: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def ruleset() -> list[str]:
+        return sorted(subprocess.check_output([*prefix, "nft", "list", "ruleset"], text=True).split())
+
+    nft_log = NftLog(tmp_path, monkeypatch)
+    world, table = PolicyCompiler("n1"), PolicyTable(prefix)
+    world.set_namespace("s", {})
+    world.set_pod("s/a", parse_pod(pod("a", "10.244.0.2", "fd00::2")))
+    for spec in (SPEC, {"podSelector": {}}, SPEC):
+        world.set_policy("s/x", parse_policy({"metadata": {"name": "x", "namespace": "s"}, "spec": spec}))
+        await table.apply(world.desired_rules())
+    before = ruleset()
+    leftovers = "add chain inet argosy-policy hold-copy0; add set inet argosy-policy other { type mark; }"
+    subprocess.check_call([*prefix, "nft", leftovers])
+    await PolicyTable(prefix).apply(world.desired_rules())
+    assert ruleset() == before
+    nft_log.assert_no_gap()

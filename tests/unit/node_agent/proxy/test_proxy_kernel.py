@@ -10,6 +10,7 @@ import time
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,10 +20,12 @@ from argosy.node_agent.network.command import run
 from argosy.node_agent.proxy import iptables, service_ports
 from argosy.node_agent.proxy.conntrack import MAX_DELETE_COMMANDS, ConntrackCleaner, find_stale_entries
 from argosy.node_agent.proxy.iptables import IptablesApplier
+from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 from tests.clock import ManualClock
+from tests.nft_log import NftLog
 from tests.unit.node_agent.proxy.conftest import APPLIERS, MODES, NO_RESPONSE_TIMEOUT_S, run_in_namespace
 
 
@@ -344,6 +347,30 @@ def test_pods_reach_a_balancers_address_under_local_policy_from_a_node_without_e
     kernel.sync_all(ports(PODS[1:], node_name="node-2", status=status, **local))
     for address in ("192.0.2.9", ROUTED_IP):
         assert lan.ask(pods[PODS[0]], address, 80)[0] in PODS[1:]
+
+
+@pytest.mark.parametrize("build_applier", [NftablesApplier, IpvsApplier])
+def test_nftables_changes_and_full_syncs_leave_no_gap(
+    lan: Any, build_applier: type[NftablesApplier], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    nft_log = NftLog(tmp_path, monkeypatch)
+    applier = build_applier(prefix=lan.enter)
+    balancer = {"type": "LoadBalancer", "status": {"loadBalancer": {"ingress": [{"ip": "172.31.0.200"}]}}}
+    guarded = ports(PODS, sessionAffinity="ClientIP", loadBalancerSourceRanges=["10.0.0.0/8"], **balancer)
+    # The base class writes only the nftables rules, so this needs no kernel with IPVS.
+    for found in (guarded, ports(PODS)):
+        asyncio.run(NftablesApplier.sync_all(applier, {"production/web": found}, NODE))
+        for changed in (ports(PODS[:1]), guarded):
+            asyncio.run(NftablesApplier.sync(applier, {"production/web": changed}, NODE))
+    nft_log.assert_no_gap()
+    assert "copy" not in lan.run("nft", "list", "ruleset")
+
+
+def test_an_nftables_table_that_cannot_be_changed_in_steps_is_recreated(lan: Any, pods: dict[str, str]) -> None:
+    lan.run("nft", "add table ip kube-proxy; add chain ip kube-proxy nat-output { type nat hook output priority 7; }")
+    Kernel(lan, "nftables").sync_all(ports(PODS))
+    assert lan.ask(lan.node, VIP, 80)[0] in PODS
+    assert "copy" not in lan.run("nft", "list", "ruleset")
 
 
 def test_nftables_table_is_repaired_and_removed(lan: Any, pods: dict[str, str]) -> None:
