@@ -3,10 +3,14 @@
 Each member has a bridge port. Frames are marked with the sender's number on ingress and dropped by that mark on
 egress. A cut, in one or both directions, therefore applies whatever addresses are used: pod IPs, Service IPs, routed
 traffic or ARP. A one-way cut lets address resolution through, without which the other direction would soon fail too.
+
+A device keeps its chain while its rules change. If the hook were replaced, a packet could pass the new one before it
+has rules and the old one after it has lost them.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -43,14 +47,22 @@ class LinkFaults:
     """The devices that are about to replace a member's port or be replaced by it, and need the same rules."""
 
 
-def render_nft_script(ports: Mapping[str, str], numbers: Mapping[str, int], link_faults: LinkFaults) -> str:
+@dataclass(frozen=True)
+class _Chain:
+    name: str
+    hook: str
+    device: str
+    rules: Sequence[str]
+
+
+def render_nft_script(
+    ports: Mapping[str, str], numbers: Mapping[str, int], link_faults: LinkFaults, listing: str = ""
+) -> str:
     """Return an nft script that atomically replaces all partition and packet loss rules on the cluster's virtual LAN.
 
     `ports` maps each attached host, such as a node, to its device on the bridge. `numbers` gives each host the number
-    with which its frames are marked.
+    with which its frames are marked. `listing` is the present table as nft prints it.
     """
-    # Create the table before deleting it: nft has no "delete if it exists" before 1.0.8.
-    lines = [f"table netdev {NFT_TABLE}", f"delete table netdev {NFT_TABLE}"]
     chains = []
     for member in sorted(ports, key=lambda item: numbers[item]):
         number = numbers[member]
@@ -59,20 +71,38 @@ def render_nft_script(ports: Mapping[str, str], numbers: Mapping[str, int], link
         for suffix, device in (("", ports[member]), ("_second", (link_faults.second_ports or {}).get(member))):
             if device and out is not None:
                 mark = f"meta mark set {PACKET_MARK_BASE + number:#x}"
-                chains += _chain(f"from_{number}{suffix}", "ingress", device, [mark, *out])
+                chains.append(_Chain(f"from_{number}{suffix}", "ingress", device, [mark, *out]))
             if device and into:
-                chains += _chain(f"to_{number}{suffix}", "egress", device, into)
+                chains.append(_Chain(f"to_{number}{suffix}", "egress", device, into))
     for member, device in sorted((link_faults.relayed_veths or {}).items()):
         if member in ports:
-            chains += _chain(f"away_{numbers[member]}", "ingress", device, ["drop"])
-    if chains:
-        lines += [f"table netdev {NFT_TABLE} {{", *chains, "}"]
-    return "\n".join(lines) + "\n"
+            chains.append(_Chain(f"away_{numbers[member]}", "ingress", device, ["drop"]))
+    # Create the table first: nft has no "delete if it exists" before 1.0.8.
+    table = f"netdev {NFT_TABLE}"
+    lines = _replace_chains(table, chains, listing) if chains else [f"delete table {table}"]
+    return "\n".join([f"table {table}", *lines]) + "\n"
 
 
-def _chain(name: str, hook: str, device: str, rules: Sequence[str]) -> list[str]:
-    head = f'    type filter hook {hook} device "{device}" priority 0; policy accept;'
-    return [f"  chain {name} {{", head, *(f"    {rule}" for rule in rules), "  }"]
+def _replace_chains(table: str, chains: Sequence[_Chain], listing: str) -> list[str]:
+    """Return the commands that give the table exactly these chains, reusing those that have the same hook."""
+    old_names = re.findall(r"chain (\S+) \{", listing)
+    hooked = re.findall(r'chain (\S+) \{\s*type filter hook (\w+) devices?\b[ ={"]+([^" ]+)', listing)
+    reusable = {(hook, device): name for name, hook, device in hooked}
+    body = []
+    kept = []
+    for chain in chains:
+        if name := reusable.pop((chain.hook, chain.device), ""):
+            kept.append(name)
+            body.append(f"  chain {name} {{")
+        else:
+            name = chain.name
+            while name in old_names:
+                name += "_"
+            body.append(f"  chain {name} {{")
+            body.append(f'    type filter hook {chain.hook} device "{chain.device}" priority 0; policy accept;')
+        body += [*(f"    {rule}" for rule in chain.rules), "  }"]
+    removals = [f"delete chain {table} {name}" for name in old_names if name not in kept]
+    return [f"flush table {table}", *removals, f"table {table} {{", *body, "}"]
 
 
 def _ingress_rules(member: str, link_faults: LinkFaults) -> list[str] | None:

@@ -212,7 +212,7 @@ def _replace_rules(cluster: LocalCluster, faults: list[Fault], moving: Collectio
     ports = {member: _port(member, is_relayed=member in relayed) for member in present}
     numbers = {member: number for number, member in enumerate(members, start=1)}
     try:
-        _nft(cluster.layout, link_rules.render_nft_script(ports, numbers, link_faults))
+        _nft(cluster.layout, link_rules.render_nft_script(ports, numbers, link_faults, _list_rules(cluster.layout)))
     except netns.CommandError as error:
         raise FaultError(
             f"cannot apply the network fault, which needs nftables' egress hook (Linux 5.16 or later): {error}"
@@ -221,9 +221,7 @@ def _replace_rules(cluster: LocalCluster, faults: list[Fault], moving: Collectio
 
 def _observe(cluster: LocalCluster, shaped: Iterable[str]) -> _Observed:
     layout = cluster.layout
-    rules = ""
-    with contextlib.suppress(netns.CommandError):
-        rules = _nft(layout, f"list table netdev {link_rules.NFT_TABLE}\n")
+    rules = _list_rules(layout)
     identity = {"": os.stat(layout.netns_path("lan")).st_ino}
     here = _list_links(layout.netns_name("lan"))
     identity |= {
@@ -231,6 +229,12 @@ def _observe(cluster: LocalCluster, shaped: Iterable[str]) -> _Observed:
     }
     qdiscs = {member: link_shaping.list_qdiscs(layout, member) for member in shaped if member in identity}
     return _Observed(identity, rules, qdiscs)
+
+
+def _list_rules(layout: Layout) -> str:
+    with contextlib.suppress(netns.CommandError):
+        return _nft(layout, f"list table netdev {link_rules.NFT_TABLE}\n")
+    return ""
 
 
 def _nft(layout: Layout, script: str) -> str:

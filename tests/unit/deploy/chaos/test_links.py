@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import socket
 import threading
@@ -117,6 +118,19 @@ def test_one_way(layout: Layout, chaos: Chaos, target: str, options: dict) -> No
         assert not datagram_arrives(layout, "etcd-1", "etcd-2")
         assert wait_until(lambda: datagram_arrives(layout, "etcd-2", "etcd-1"), CONNECT_TIMEOUT_S)
     assert wait_until(lambda: datagram_arrives(layout, "etcd-1", "etcd-2"), CONNECT_TIMEOUT_S)
+
+
+def test_a_partition_keeps_its_hooks_while_other_faults_change(layout: Layout, chaos: Chaos) -> None:
+    def hooks() -> set[str]:
+        listed = netns.run_command(["ip", "netns", "exec", layout.netns_name("lan"), "nft", "-a", "list", "ruleset"])
+        return set(re.findall(r"table .*|# handle \d+\s*type filter hook .*v-etcd-2", listed))
+
+    with chaos.partition("etcd-1", from_=["etcd-2"]):
+        before = hooks()
+        with chaos.partition("node-1", from_=["cp-1"]):
+            assert hooks() == before and len(before) == 3
+            assert is_cut_off(layout, "etcd-1", "etcd-2")
+        assert hooks() == before
 
 
 def test_loss_and_delay(layout: Layout, chaos: Chaos) -> None:
