@@ -10,6 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+import pytest
+
 from argosy.control_plane.apiserver.pipeline.allocate import services
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
@@ -32,7 +34,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import disk
-from tests.sim import faults
+from tests.sim import alarms, faults
 from tests.sim.faults import Fault
 from tests.sim.pool import Job
 from tests.sim.scenario import WORKLOADS, Outcome, Workload
@@ -119,6 +121,11 @@ def unconfirmed_reads() -> None:
 def no_pre_vote() -> None:
     """Make a member raise its term as soon as its election timeout expires."""
     PreVote.start_round = lambda self: self._engine.elect_now()  # type: ignore[method-assign]
+
+
+def false_alarm() -> None:
+    """Make each new etcd leader raise a CORRUPT alarm and clear it at once."""
+    alarms.raise_brief_alarms(pytest.MonkeyPatch())
 
 
 def lying_disk() -> None:
@@ -221,6 +228,7 @@ ALL: dict[str, Bug] = {
     "unconfirmed-reads": Bug(unconfirmed_reads, "was acknowledged", (faults.isolate_leader,)),
     "no-pre-vote": Bug(no_pre_vote, "reached a majority", (faults.cut_leader_link,), seeds=range(2, 12)),
     "lying-disk": Bug(lying_disk, "WalCorrupt", (faults.all_stores_crash, faults.rolling_store_crash)),
+    "false-alarm": Bug(false_alarm, "has a CORRUPT alarm"),
     "kept-watch": Bug(leaked_watch, "without a call", seeds=range(3, 13), after_faults=2),
     "second-of-an-ordinal": Bug(duplicate_ordinal, "run at the same time", parts=(Workloads,), seeds=range(4, 14)),
     "forgotten-dependents": Bug(

@@ -40,6 +40,7 @@ from argosy.simulation.core.failures import reporting_failures
 from argosy.simulation.core.virtual import VirtualClock
 from argosy.wire.memory import MemoryNetwork
 from tests.sim import receipts
+from tests.sim.alarms import forbid_corrupt_alarm
 from tests.sim.leadership import LeadershipChecker
 from tests.sim.ledger import Ledger
 from tests.sim.trace import Trace
@@ -281,6 +282,7 @@ class World:
             member = self.members[name] = sim_member.create_sim_member(
                 store, host, network, lambda: self.disk_s[name]
             )
+            forbid_corrupt_alarm(member, self.violation)
             return member.run
         if name in self.apis:
             api = ApiConfig(
