@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shutil
 import subprocess
@@ -13,7 +14,13 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.lifecycle.store.control_planes import ControlPlaneMachine
+from argosy.deploy.lifecycle.store.store_health import client_tls
+from argosy.deploy.lifecycle.store.store_reader import EtcdReader
 from argosy.deploy.linux import netns
+from argosy.deploy.spec.cluster import require_config
+from argosy.pb import etcd_pb2 as pb
+from argosy.wire.http2.network import Http2Network
 from tests.e2e import clients
 from tests.e2e.machines import Machine, create_machines
 from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments, wait_for_endpoints
@@ -65,6 +72,23 @@ def wait_for_volume_data(plane: Machine) -> None:
     cluster.eventually(lambda: cluster.exec("diary", "cat", "/data/day"), equals="first\n", timeout_s=90.0)
 
 
+def read_from_own_member(plane: Machine, key: bytes) -> dict:
+    """Return an object from a control plane's own etcd member, because its API server may ask another."""
+
+    async def read() -> pb.KeyValue | None:
+        tls = client_tls(plane.layout, require_config(plane.layout))
+        channel = Http2Network().dial(ControlPlaneMachine(plane.ip, "").client_address, tls)
+        try:
+            return await EtcdReader({plane.name: channel}).get(key)
+        finally:
+            await channel.close()
+
+    with netns.enter_namespace(plane.path):
+        found = asyncio.run(read())
+    assert found is not None, f"the etcd member of {plane.name} lacks {key!r}"
+    return json.loads(found.value)
+
+
 def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: list[Machine], tmp_path: Path) -> None:
     """Follows docs/guides/operating/machines.md, with an etcd member that was replaced and has an unusual port."""
     first, second, node = machines
@@ -85,6 +109,7 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
 
     backup, volumes = tmp_path / "backup", tmp_path / "volumes.tar"
     folder = f"{node.layout.node_dir('node')}/var/lib"
+    saved = cluster_of(second).get("persistentvolumeclaim", "data")
     second.argosy("backup", str(backup))
     node.run("tar", "-C", folder, "--numeric-owner", "-cf", str(volumes), "local-path")
     wipe_machine(second)
@@ -98,6 +123,8 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
     wait_for_volume_data(first)
     second.argosy(*create_join_arguments(first, "--server"))
     wait_for_endpoints([first, second])
+    restored = read_from_own_member(second, b"/registry/persistentvolumeclaims/default/data")
+    assert restored["metadata"]["uid"] == saved["metadata"]["uid"]
     stranger = Machine(node.number, node.namespace, f"{node.name}-x", node.kubeconfig)
     assert "shut down the original cluster's control planes first" in stranger.argosy_expecting_error(
         "restore", str(backup)
