@@ -30,6 +30,7 @@ def build_shards(seeds: range) -> dict[str, list[str]]:
         for name, group in PYTEST_SHARDS.items()
     }
     shards["lost-replies"] = ["tests.sim.lost_replies", "0-999"]
+    shards["administration"] = ["tests.sim.administration", "0-999"]
     for number, first in enumerate(seeds[::SEEDS_PER_SHARD], 1):
         last = min(first + SEEDS_PER_SHARD, seeds.stop) - 1
         shards[f"sim-{number}"] = ["tests.sim", f"--seeds={first}-{last}", "--replays=1"]
