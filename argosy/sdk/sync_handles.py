@@ -6,6 +6,7 @@ import functools
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
+from argosy.sdk import server_warnings
 from argosy.sdk.blocking_sender import run_without_loop, with_blocking_sender
 from argosy.sdk.caller import Response
 from argosy.sdk.loop_thread import LoopThread, SyncStream
@@ -95,27 +96,34 @@ class SyncProcess(Blocking):
     """A `Process` for the sync client. Use it with `with` and `for`."""
 
     _wrapped: Process
+    _output: SyncStream[tuple[int, bytes]] | None = None
 
     write = blocking(Process.write)
     close_stdin = blocking(Process.close_stdin)
     resize = blocking(Process.resize)
 
     def __enter__(self) -> SyncProcess:
-        self._loop.run(self._wrapped.__aenter__())
-        self._output: SyncStream[tuple[int, bytes]] = SyncStream(self._loop, aiter(self._wrapped))
+        async def start() -> None:
+            server_warnings.deferred.set(None)  # The session outlives this call, which would collect its warnings.
+            await self._wrapped.__aenter__()
+
+        self._loop.run(start())
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self._output.close()
+    def __exit__(self, kind: type[BaseException] | None = None, *_: object) -> None:
+        if self._output is not None:
+            self._output.close()
         if self._loop.is_usable:
-            self._loop.run(self._wrapped.__aexit__(None, None, None))
+            self._loop.run(self._wrapped.__aexit__(kind, None, None))
 
     def __iter__(self) -> Iterator[tuple[int, bytes]]:
+        if self._output is None:
+            self._output = SyncStream(self._loop, aiter(self._wrapped))
         return self._output
 
     @property
     def exit_code(self) -> int:
-        """The command's exit code. Raises RuntimeError until the output has been read to the end."""
+        """The command's exit code. Raises RuntimeError if it is not known yet, so read the output to the end."""
         return self._wrapped.exit_code
 
 

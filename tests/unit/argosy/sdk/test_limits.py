@@ -63,6 +63,8 @@ async def test_a_writer_waits_once_a_mebibyte_of_input_is_unsent() -> None:
     async def stream(_method: str, frames: AsyncIterator[bytes], **_: object) -> AsyncIterator[bytes]:
         options = orjson.loads(pb.ExecFrame.FromString(await anext(frames)).start.options_json)
         assert (options["stdin"], options["tty"]) == (True, False)
+        yield pb.ExecFrame().SerializeToString()
+        await asyncio.sleep(2)
         for _ in range(17):
             yield pb.ExecFrame(channel=1, data=pb.ExecFrame.FromString(await anext(frames)).data).SerializeToString()
         yield SUCCESS.SerializeToString()

@@ -11,6 +11,7 @@ from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.pods import MAX_LINE_BYTES
+from argosy.sdk.process import LINGER_S
 from argosy.simulation.core import virtual
 from argosy.streaming import remotecommand
 from argosy.wire.memory import MemoryNetwork
@@ -182,3 +183,55 @@ async def test_closing_exec_does_not_wait_for_a_running_command(
             await asyncio.sleep(1)
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
+
+
+@pytest.mark.parametrize("lines", [[b"line\n"] * 100, [bytes(4 << 20)]], ids=["many", "large"])
+@scene(run)
+async def test_input_can_be_written_before_output_is_read(
+    _node: FakePodServer, client: Client, _network: MemoryNetwork, *, lines: list[bytes]
+) -> None:
+    async with asyncio.timeout(60), client.pods.open_exec("p", ["cat"], stdin=True) as process:
+        for line in lines:
+            await process.write(line)
+        await process.close_stdin()
+        assert b"".join([data async for _, data in process]) == b"".join(lines)
+
+
+@scene(run)
+async def test_a_block_that_never_reads_runs_its_command_with_all_input(
+    node: FakePodServer, client: Client, _network: MemoryNetwork
+) -> None:
+    async with client.pods.open_exec("p", ["fail"]) as process:
+        pass
+    assert process.exit_code == 3
+    async with client.pods.open_exec("p", ["cat"], stdin=True) as process:
+        for columns in range(10):
+            await process.resize(columns, 1)
+    assert len(node.resized) == 10
+    async with asyncio.timeout(LINGER_S + 1), client.pods.open_exec("p", ["hang"]):
+        pass
+    with pytest.raises(errors.ApiError, match="the runtime is ill"):
+        async with client.pods.open_exec("p", ["strange"]):
+            pass
+
+
+@scene(run)
+async def test_a_failure_is_raised_once_and_hides_no_other(
+    _node: FakePodServer, client: Client, _network: MemoryNetwork
+) -> None:
+    async with client.pods.open_exec("p", ["strange"]) as process:
+        with pytest.raises(errors.ApiError, match="the runtime is ill"):
+            await anext(aiter(process))
+    with pytest.raises(KeyError):
+        async with client.pods.open_exec("p", ["strange"]):
+            await asyncio.sleep(1)
+            raise KeyError
+
+
+@scene(run)
+async def test_unread_output_is_bounded(_node: FakePodServer, client: Client, _network: MemoryNetwork) -> None:
+    async with client.pods.open_exec("p", ["loud"]) as process:
+        await asyncio.sleep(60)
+        with pytest.raises(RuntimeError, match="has not exited"):
+            _ = process.exit_code
+        assert sum([len(data) async for _, data in process]) == 20 << 20
