@@ -18,7 +18,7 @@ from argosy.sdk import targets
 from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
 from argosy.sdk.decoding import collector_paused, older_collections_postponed
 from argosy.sdk.listing import pager
-from argosy.sdk.listing.selection import Selection, field_selector, label_selector
+from argosy.sdk.listing.selection import Selection, deletion_selectors, field_selector, label_selector
 from argosy.sdk.results import EVENT_TYPES, page_from_json
 from argosy.sdk.results import Event as Event
 from argosy.sdk.results import EventType as EventType
@@ -535,17 +535,19 @@ class Resource:
     ) -> JsonObject:
         """Delete all matching objects and return them as a list object.
 
-        Without `namespace`, the client's namespace is used. No call deletes in all namespaces.
+        Without `namespace`, the client's namespace is used. No call deletes in all namespaces. An omitted or
+        empty selector matches everything, but None raises ApiError 400.
 
         A request has 30 seconds, enough for a few thousand objects. For more, set `limit` and pass the result's
         `metadata.continue` as `continue_` to the next call.
         """
+        labels, fields = deletion_selectors(labels, fields)
         options = _delete_options(grace_period_s, propagation, "", "")
         request = pb.DeleteRequest(
             target=self.target(namespace=await self._namespace(namespace)),
             options_json=orjson.dumps(options),
-            label_selector=label_selector(labels),
-            field_selector=field_selector(fields),
+            label_selector=labels,
+            field_selector=fields,
             limit=limit,
             **{"continue": continue_},
         )

@@ -42,6 +42,19 @@ def field_selector(fields: Selection | None) -> str:
     return ",".join(f"{path}={escape_value(value)}" for path, value in fields.items())
 
 
+def deletion_selectors(labels: Selection | None, fields: Selection | None) -> tuple[str, str]:
+    """Return the label and field selectors of a deletion. Raises ApiError 400 if one is invalid or None.
+
+    None usually comes from an object without a selector, which selects nothing. As no filter, it would delete all.
+    """
+    selectors = label_selector(labels), field_selector(fields)
+    has_only_null = isinstance(labels, Mapping) and None in labels.values() and not selectors[0]
+    if labels is None or fields is None or has_only_null:
+        given = "fields=None" if fields is None else f"labels={labels!r}"
+        raise errors.bad_request(f"cannot delete by {given}: pass a selector, or omit the argument for no filter")
+    return selectors
+
+
 def _check_strings(given: object, argument: str) -> None:
     if not isinstance(given, Mapping) or not all(isinstance(each, str) for each in (*given, *given.values())):
         raise errors.bad_request(f"invalid {argument} {given!r}: pass a selector string or a mapping of strings")

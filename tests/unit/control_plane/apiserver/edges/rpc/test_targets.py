@@ -58,7 +58,10 @@ def test_sdk_calls_reach_only_the_named_object(with_rest, tmp_path, monkeypatch,
                 assert await code_of(client.secrets.delete(name)) == 404
                 assert await client.secrets.wait(name, deleted=True) == {}
                 assert await api.client().secrets.wait(name, deleted=True) == {}
-            assert len((await client.secrets.list()).items) == 2
+            for selection in ({"labels": None}, {"fields": None}, {"labels": {"matchLabels": None}}):
+                assert await code_of(client.secrets.delete_collection(**selection)) == 400
+            await client.secrets.delete_collection(labels={"matchLabels": {"a": "b"}, "matchExpressions": None})
+            assert len((await client.secrets.list(labels=None, fields=None)).items) == 2
             await client.secrets.delete_collection()
             assert [each["metadata"]["name"] for each in (await client.secrets.list()).items] == ["theirs"]
 
