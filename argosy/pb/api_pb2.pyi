@@ -185,6 +185,14 @@ class WriteOptions(_message.Message):
     dry_run: bool
     def __init__(self, field_manager: _Optional[str] = ..., field_validation: _Optional[str] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
+class DeleteObjectRequest(_message.Message):
+    __slots__ = ("target", "options_json")
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    OPTIONS_JSON_FIELD_NUMBER: _ClassVar[int]
+    target: Target
+    options_json: bytes
+    def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., options_json: _Optional[bytes] = ...) -> None: ...
+
 class DeleteRequest(_message.Message):
     __slots__ = ("target", "options_json", "label_selector", "field_selector", "limit")
     TARGET_FIELD_NUMBER: _ClassVar[int]

@@ -1,4 +1,4 @@
-// Creates a ConfigMap through the gRPC API, then watches until it appears.
+// Creates a ConfigMap through the gRPC API, watches until it appears, and deletes it.
 const fs = require("node:fs");
 const grpc = require("@grpc/grpc-js");
 const loader = require("@grpc/proto-loader");
@@ -20,7 +20,10 @@ api.create({ target, json: Buffer.from(JSON.stringify(configMap)) }, metadata, (
   api.watch({ target, fieldSelector: "metadata.name=from-node" }, metadata).on("data", ({ events }) => {
     for (const event of events) {
       console.log(event.type, JSON.parse(event.json).metadata.name);
-      process.exit();
+      if (event.type === "DELETED") process.exit();
+      api.deleteObject({ target: { ...target, name: "from-node" } }, metadata, (error) => {
+        if (error) throw error;
+      });
     }
   });
 });

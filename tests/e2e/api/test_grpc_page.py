@@ -49,6 +49,5 @@ def test_grpcurl_discovers_and_calls_the_api(api_only: Cluster, tmp_path: Path) 
 
 @pytest.mark.soak  # It downloads packages.
 @needs("node", "npm")
-def test_node_creates_and_watches_an_object(api_only: Cluster, tmp_path: Path) -> None:
-    # The second run gets ALREADY_EXISTS.
-    assert run_block(api_only, tmp_path, NODE + NODE.splitlines()[-1]).count("ADDED from-node\n") == 2
+def test_node_creates_watches_and_deletes_an_object(api_only: Cluster, tmp_path: Path) -> None:
+    assert "ADDED from-node\nDELETED from-node\n" in run_block(api_only, tmp_path, NODE)

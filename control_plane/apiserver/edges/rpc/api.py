@@ -34,7 +34,7 @@ from argosy.control_plane.apiserver.edges.rpc.audit import (
 from argosy.control_plane.apiserver.edges.rpc.callers import Callers
 from argosy.control_plane.apiserver.edges.rpc.raw import ConnectToRest, RawRequests
 from argosy.control_plane.apiserver.edges.rpc.status import ErrorWithWarnings, parse_request, to_rpc_error
-from argosy.control_plane.apiserver.edges.rpc.targets import validate_target
+from argosy.control_plane.apiserver.edges.rpc.targets import validate_object_target, validate_target
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.pipeline.verbs.list_options import encode_continue_token
@@ -80,6 +80,7 @@ _HTTP_VERBS: Final = {
     "Update": "PUT",
     "Patch": "PATCH",
     "Delete": "DELETE",
+    "DeleteObject": "DELETE",
     "Watch": "GET",
     "Log": "GET",
     "Exec": "POST",
@@ -145,6 +146,7 @@ class GrpcApi:
             "Update": self._update,
             "Patch": self._patch,
             "Delete": self._delete,
+            "DeleteObject": self._delete_object,
         }
         guarded = {METHOD_PREFIX + name: self._guard(name, handler) for name, handler in unary.items()}
         streams = {
@@ -354,7 +356,15 @@ class GrpcApi:
         return await self._object(request)
 
     async def _delete(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = parse_request(pb.DeleteRequest, body)
+        return await self._delete_target(parse_request(pb.DeleteRequest, body), user, record)
+
+    async def _delete_object(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
+        message = parse_request(pb.DeleteObjectRequest, body)
+        validate_object_target(message.target)
+        request = pb.DeleteRequest(target=message.target, options_json=message.options_json)
+        return await self._delete_target(request, user, record)
+
+    async def _delete_target(self, message: pb.DeleteRequest, user: User, record: AuditRecord | None) -> bytes:
         options = ListOptions(
             label_selector=message.label_selector,
             field_selector=message.field_selector,

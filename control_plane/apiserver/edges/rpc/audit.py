@@ -34,6 +34,7 @@ REQUEST_TYPES: Final[dict[str, Any]] = {
     "Update": pb.UpdateRequest,
     "Patch": pb.PatchRequest,
     "Delete": pb.DeleteRequest,
+    "DeleteObject": pb.DeleteObjectRequest,
     "Watch": pb.WatchRequest,
     "Log": pb.LogRequest,
     "Exec": pb.ExecFrame,
@@ -224,6 +225,8 @@ def describe_call(name: str, message: Any, user: User) -> tuple[AuthzAttributes,
     verb, subresource = POD_STREAM_METHODS.get(name, (name.lower(), target.subresource))
     if name == "Delete" and not target.name:
         verb = "deletecollection"
+    elif name == "DeleteObject":
+        verb = "delete"
     namespace, named = target.namespace, target.name
     if target.resource == "namespaces" and not target.group:
         namespace = named

@@ -32,6 +32,7 @@ from argosy.tasks import background
 MAX_OPTIONS_BYTES: Final = 1 << 20
 DRAIN_TIMEOUT_S: Final = 0.5
 """How long a rejected Exec waits for the client to finish writing before the error is sent."""
+_CLOSE_STDIN: Final = bytes((remotecommand.STDIN,))
 
 
 class GrpcPodStreams:
@@ -138,8 +139,9 @@ async def _forward(requests: AsyncIterator[bytes], running: ExecSession) -> None
     """Forward the client's frames to the command, and close its stdin when they end."""
     async for body in requests:
         frame = pb.ExecFrame.FromString(body)
-        await running.send(frame.channel, frame.data)
-    await running.send(remotecommand.CLOSE_CHANNEL, bytes((remotecommand.STDIN,)))
+        is_bare_close = frame.channel == remotecommand.CLOSE_CHANNEL and not frame.data
+        await running.send(frame.channel, _CLOSE_STDIN if is_bare_close else frame.data)
+    await running.send(remotecommand.CLOSE_CHANNEL, _CLOSE_STDIN)
 
 
 def options_to_query(options: bytes) -> dict[str, list[str]]:

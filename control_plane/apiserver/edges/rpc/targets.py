@@ -11,3 +11,12 @@ def validate_target(target: pb.Target) -> None:
     for part in ("namespace", "resource", "name", "subresource"):
         if (value := getattr(target, part)) and (problems := names.check_path_segment(value)):
             raise errors.bad_request(f"invalid {part} {value!r}: it {problems[0]}")
+
+
+def validate_object_target(target: pb.Target) -> None:
+    """Raise ApiError 400 unless the target is exactly one object."""
+    if not target.name:
+        raise errors.bad_request("the target has no name: set target.name to the name of the object")
+    if target.subresource:
+        raise errors.bad_request(f"invalid subresource {target.subresource!r}: the target must be the object itself")
+    validate_target(target)

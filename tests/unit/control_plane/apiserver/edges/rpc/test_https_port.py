@@ -121,6 +121,30 @@ async def test_warnings_reach_the_client_with_results_and_with_errors(api, clien
         assert "Endpoints is deprecated" in response.warnings[0]
 
 
+def test_delete_object_deletes_only_one_and_is_audited_as_a_delete(with_grpc, tmp_path) -> None:
+    async def check(api, client) -> None:
+        def delete(name: str, options: bytes = b"", token: str = "admin-token", subresource: str = ""):
+            target = api.configmaps.target(name, "default", subresource)
+            return client.call(
+                "DeleteObject", pb.DeleteObjectRequest(target=target, options_json=options), token=token
+            )
+
+        for name in "ab":
+            await client.call("Create", create(name))
+        for call in (delete(""), delete("."), delete("a", subresource="status")):
+            assert (await failure_of(call)).code() == grpc.StatusCode.INVALID_ARGUMENT
+        assert 'User "alice" cannot delete' in (await failure_of(delete("b", token="alice-token"))).details()
+        assert (await failure_of(delete("b", b'{"preconditions": {"uid": "x"}}'))).code() == grpc.StatusCode.ABORTED
+        await delete("a")
+        assert [each["metadata"]["name"] for each in (await api.configmaps.list(namespace="default")).items] == ["b"]
+
+    log = AuditLog(tmp_path)
+    with_grpc(check, **log.options({"level": "Metadata"}))
+    deletions = [event for event in log.events() if event["verb"].startswith("delete")]
+    assert {event["verb"] for event in deletions} == {"delete"}
+    assert (deletions[-1]["requestURI"], deletions[-1]["responseStatus"]["code"]) == (f"{PATH}/a", 200)
+
+
 @scene("with_grpc")
 async def test_any_path_can_be_requested(api, client) -> None:
     assert (await client.call("GetRaw", pb.RawRequest(path="/livez"))).json == b"ok"
