@@ -6,13 +6,14 @@ This follows k8s.io/client-go `plugin/pkg/client/auth/exec/exec.go`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import os
 import shutil
 import subprocess
 import sys
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Final
 
 import orjson
@@ -77,14 +78,27 @@ async def _output(config: ExecConfig) -> bytes:
     return output
 
 
+def _decode(output: bytes) -> object:
+    """Return the first document in a plugin's output, or None if that is neither JSON nor YAML."""
+    with contextlib.suppress(ValueError):
+        return orjson.loads(output)
+    from argosy import yaml_io
+
+    with contextlib.suppress(ValueError):
+        return next((each.data for each in yaml_io.parse_documents(output, as_written=True)), None)
+    return None
+
+
+def _expiry_s(moment: datetime) -> float:
+    """Return an expiry in Unix seconds. Go's zero time, which a plugin prints for an unset field, means never."""
+    return math.inf if moment == datetime.min.replace(tzinfo=UTC) else moment.timestamp()
+
+
 def _parse(output: bytes, api_version: str) -> PluginResult:
     """Parse an ExecCredential. Errors do not quote the output, because it may contain secrets."""
-    try:
-        printed = orjson.loads(output.decode("utf-8-sig"))
-    except ValueError:
-        printed = None
+    printed = _decode(output)
     if not isinstance(printed, dict) or not isinstance(status := printed.get("status"), dict):
-        raise ValueError("did not print an ExecCredential with a status as JSON")
+        raise ValueError("did not print an ExecCredential with a status as JSON or YAML")
     if printed.get("apiVersion") != api_version:
         raise ValueError(f"printed apiVersion {printed.get('apiVersion')!r} instead of {api_version}")
     token, certificate, key = (
@@ -94,7 +108,7 @@ def _parse(output: bytes, api_version: str) -> PluginResult:
         raise ValueError("printed neither a token nor a certificate together with its key")
     expiry = status.get("expirationTimestamp")
     try:
-        expires_at_s = datetime.fromisoformat(str(expiry)).timestamp() if expiry else math.inf
+        expires_at_s = _expiry_s(datetime.fromisoformat(str(expiry).upper())) if expiry else math.inf
     except ValueError:
         raise ValueError(f"printed the expirationTimestamp {expiry!r}, which is not an RFC 3339 time") from None
     return PluginResult(token.strip(), certificate.encode(), key.encode(), expires_at_s)

@@ -47,6 +47,27 @@ async def test_a_plugin_gets_standard_input_only_if_that_is_a_terminal_which_it_
     popen.return_value.communicate.assert_called_once_with(timeout=300)
 
 
+@pytest.mark.parametrize(
+    ("printed", "expires_at_s"),
+    [
+        (b"apiVersion: v1\nstatus:\n  token: 0123\n  expirationTimestamp: 1970-01-01T00:01:00Z\n", 60),
+        (b"---\r\napiVersion: v1\r\nstatus: {token: '0123'}\r\n---\r\nignored\r\n", math.inf),
+        ('{"apiVersion": "v1", "status": {"token": "0123"}}'.encode("utf-16"), math.inf),
+        (
+            b'{"apiVersion": "v1", "status": {"token": "0123", "expirationTimestamp": "0001-01-01T00:00:00Z"}}',
+            math.inf,
+        ),
+    ],
+)
+@scene(virtual_time)
+async def test_a_plugin_may_print_yaml_another_encoding_or_an_unset_time(
+    *, printed: bytes, expires_at_s: float, popen: Mock
+) -> None:
+    popen.return_value.communicate.return_value = (printed, None)
+    result = await exec_plugin.run(ExecConfig("./login", [], {}, "v1", "Never"))
+    assert (result.token, result.expires_at_s) == ("0123", expires_at_s)
+
+
 @scene(virtual_time)
 async def test_requests_share_one_run_of_a_plugin_and_its_failure(*, popen: Mock) -> None:
     source = CredentialSource(UserConfig(exec=ExecConfig("./login", [], {}, "v1", "Never")), ManualClock())
