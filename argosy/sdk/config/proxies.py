@@ -29,15 +29,20 @@ def choose_proxy(config: ServerConfig, environment: Mapping[str, str]) -> str:
 
 
 def _checked(proxy: str, source: str) -> str:
+    """Return a proxy's URL with its scheme in lower case, and with the port and password that SOCKS implies."""
     try:
-        url = urlsplit(proxy)
+        url = urlsplit(proxy.strip())
         is_valid = url.scheme in ("http", "https", "socks5", "socks5h") and bool(url.hostname) and url.port != 0
     except ValueError:
         is_valid = False
     if not is_valid:
         # The URL may contain a password, so it is not shown.
         raise ValueError(f"{source} is not an http://, https:// or socks5:// URL")
-    return proxy
+    if not url.scheme.startswith("socks5"):
+        return url.geturl()
+    login, at, address = url.netloc.rpartition("@")
+    login += ":" if login and ":" not in login else ""
+    return f"{url.scheme}://{login}{at}{address if url.port else address.removesuffix(':') + ':1080'}"
 
 
 def _is_exempt(host: str, port: int, pattern: str) -> bool:

@@ -173,8 +173,9 @@ class HttpSession:
                 middlewares=None if method == "GET" else (self._send_once,),
                 **self._options(credential, headers),
             )
-        except Exception:
+        except Exception as error:
             self._check_open()  # aiohttp repeats a GET that `close` interrupted, and then fails an assertion.
+            self._raise_if_untrusted(error)
             raise
         if "Warning" in response.headers:
             try:
@@ -265,8 +266,22 @@ class HttpSession:
         """
         try:
             return await send(request)
-        except self._failures as error:
-            raise self._translate(error) from None
+        except Exception as error:
+            self._raise_if_untrusted(error)
+            if isinstance(error, self._failures):
+                raise self._translate(error) from None
+            raise
+
+    def _raise_if_untrusted(self, error: BaseException | None) -> None:
+        """Raise ApiError if a certificate that is not trusted caused this error.
+
+        Behind a SOCKS proxy, aiohttp wraps that cause in a general error. Behind an HTTPS proxy, the asyncio of early
+        Python 3.11 releases fails while it handles it.
+        """
+        while error is not None and not isinstance(error, errors.ApiError | RpcError):
+            if isinstance(cause := getattr(error, "certificate_error", error), ssl.SSLCertVerificationError):
+                raise verification_error(self._config, cause) from None
+            error = error.__context__
 
     async def _raise_unless_upgraded(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType

@@ -43,7 +43,19 @@ def build_context(config: ServerConfig, credential: Credential) -> ssl.SSLContex
             except ssl.SSLError:
                 message = "the client certificate and key are not a matching pair of unencrypted PEM blocks"
                 raise errors.status_error(401, "Unauthorized", message) from None
+    if config.server_name and config.proxy_url.startswith("socks5"):
+        _always_expect(context, config.server_name)
     return context
+
+
+def _always_expect(context: ssl.SSLContext, server_name: str) -> None:
+    """Make a context request and verify this name. aiohttp-socks ignores aiohttp's `server_hostname`."""
+    wrap = context.wrap_bio
+
+    def wrap_bio(incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, **_: object) -> ssl.SSLObject:
+        return wrap(incoming, outgoing, server_hostname=server_name.rstrip("."))
+
+    context.wrap_bio = wrap_bio  # type: ignore[assignment,method-assign]
 
 
 def verification_error(config: ServerConfig, error: ssl.SSLCertVerificationError) -> errors.ApiError:

@@ -30,6 +30,9 @@ def test_no_proxy(server: str, no_proxy: str, is_proxied: bool) -> None:
 
 
 def test_proxy_url_wins_and_is_checked() -> None:
-    assert choose_proxy(ServerConfig("https://localhost", proxy_url="socks5://p"), {"NO_PROXY": "*"}) == "socks5://p"
+    assert (
+        choose_proxy(ServerConfig("https://localhost", proxy_url="SOCKS5://u@p"), {"NO_PROXY": "*"})
+        == "socks5://u:@p:1080"
+    )
     with pytest.raises(ValueError, match=r"proxy-url .* is not an http"):
         choose_proxy(ServerConfig("https://localhost", proxy_url="ftp://p"), {})

@@ -1,8 +1,11 @@
 """Test what the client presents to a server: credentials that change, TLS settings, proxies and the transport."""
 
 import asyncio
+import contextlib
 import json
+import ssl
 import sys
+from collections.abc import AsyncIterator
 
 import pytest
 from aiohttp import web
@@ -145,25 +148,60 @@ async def test_plain_http_has_a_path_prefix_and_impersonation_but_no_credentials
     assert request.headers.getall("Impersonate-Extra-a%2Fb") == ["c", "d"]
 
 
-@pytest.mark.parametrize("scheme", ["http", "socks5"])
-@scene("server.run")
-async def test_requests_go_through_the_proxy(server: ScriptedServer, *, scheme: str) -> None:
-    asked: list[bytes] = []
+PROXY_SCHEMES = ["http", "HTTP", "https", "socks5", "SOCKS5h"]
+
+
+@contextlib.asynccontextmanager
+async def proxy_to(server: ScriptedServer, scheme: str, asked: list[bytes]) -> AsyncIterator[str]:
+    """Run a proxy that leads every connection to the server, and provide its URL."""
+    is_socks = scheme.lower().startswith("socks")
 
     async def tunnel(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if scheme == "socks5":
+        if is_socks:
             await reader.readexactly(3)
             writer.write(b"\5\0")
         asked.append(await reader.read(4096))
-        writer.write(b"HTTP/1.1 200 OK\r\n\r\n" if scheme == "http" else b"\5\0\0\1" + bytes(6))
+        writer.write(b"\5\0\0\1" + bytes(6) if is_socks else b"HTTP/1.1 200 OK\r\n\r\n")
         await relay(StreamPipe(reader, writer), StreamPipe(*await asyncio.open_connection("127.0.0.1", server.port)))
 
-    async with await asyncio.start_server(tunnel, "127.0.0.1", 0) as proxy:
-        url = f"{scheme}://127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
-        async with server.connect({"server": "https://api.test", "proxy-url": url}, {"token": "secret"}) as client:
-            await client.pods.get("x")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(server.directory / "server.crt", server.directory / "server.key")
+    async with await asyncio.start_server(tunnel, "127.0.0.1", 0, ssl=tls if scheme == "https" else None) as proxy:
+        yield f"{scheme}://127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
+
+
+@pytest.mark.parametrize("scheme", PROXY_SCHEMES)
+@scene("server.run")
+async def test_requests_go_through_the_proxy(server: ScriptedServer, *, scheme: str) -> None:
+    asked: list[bytes] = []
+    async with (
+        proxy_to(server, scheme, asked) as url,
+        server.connect({"server": "https://api.test", "proxy-url": url}, {"token": "secret"}) as client,
+    ):
+        await client.pods.get("x")
     assert (b"api.test" in asked[0], b"secret" in asked[0]) == (True, False)
     assert server.authorizations() == ["Bearer secret"]
+
+
+@pytest.mark.parametrize("scheme", ["http", "https", "socks5"])
+@scene("server.run")
+async def test_tls_settings_apply_through_a_proxy(server: ScriptedServer, *, scheme: str) -> None:
+    pair = server.ca.issue("jane")
+    user = {"client-certificate-data": encoded(pair.certificate), "client-key-data": encoded(pair.key)}
+    other_ca = encoded(CertificateAuthority.create("other", real_host()).certificate)
+    async with proxy_to(server, scheme, []) as url:
+        for accepted in (
+            {"tls-server-name": "api.test"},
+            {"insecure-skip-tls-verify": True, "certificate-authority-data": ""},
+        ):
+            async with server.connect({"server": "https://other.test", "proxy-url": url, **accepted}, user) as client:
+                await client.pods.get("x")
+        for rejected in ({"tls-server-name": "other.test"}, {"certificate-authority-data": other_ca}):
+            async with server.connect({"proxy-url": url, **rejected}, user) as client:
+                for call in (client.pods.get("x"), client.pods.delete("x"), client.pods.exec("x", ["true"])):
+                    with pytest.raises(ApiError, match="cannot verify the certificate"):
+                        await call
+    assert [request.common_name for request in server.seen] == ["jane", "jane"]
 
 
 @scene("server.run")
