@@ -377,6 +377,10 @@ class Client(BuiltinResources[Resource]):
             return ""
         return self.namespace
 
+    async def kind_of(self, group: str, version: str, plural: str) -> str:
+        """Return a resource's kind from cached discovery, or an empty string if it is not listed there."""
+        return "" if self._scopes is None else await self._scopes.kind(group, version, plural)
+
     def warn(self, messages: Sequence[str]) -> None:
         """Issue the server's warnings as Python warnings, if this client reports them."""
         if self.reports_warnings:

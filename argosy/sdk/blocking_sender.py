@@ -41,6 +41,9 @@ class _BlockingSender:
         finding = self._client.default_namespace(group, version, plural)
         return await finding if (group, plural) in IS_NAMESPACED else self._loop.run(finding)
 
+    async def kind_of(self, group: str, version: str, plural: str) -> str:
+        return self._loop.run(self._client.kind_of(group, version, plural))
+
 
 def with_blocking_sender(loop: LoopThread, resource: Resource) -> Resource:
     """Return a copy of `resource` whose non-streaming API calls block the calling thread instead of suspending.

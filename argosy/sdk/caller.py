@@ -77,6 +77,10 @@ class RequestSender(Protocol):
         """Return the client's namespace if a resource is namespaced, and otherwise an empty string."""
         ...
 
+    async def kind_of(self, group: str, version: str, plural: str) -> str:
+        """Return a resource's kind, or an empty string if it is not known."""
+        ...
+
     def warn(self, messages: Sequence[str]) -> None:
         """Issue the API server's warnings as Python warnings, if the client reports them."""
         ...

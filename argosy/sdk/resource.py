@@ -15,6 +15,7 @@ from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import targets
+from argosy.sdk.builtin_resources import IS_NAMESPACED
 from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
 from argosy.sdk.decoding import collector_paused, older_collections_postponed
 from argosy.sdk.listing import pager
@@ -140,6 +141,16 @@ class Resource:
             # one that cannot exist as missing instead of retrying it forever.
             raise errors.status_error(404, "NotFound", error.message) from None
         return self.target(name, namespace, subresource)
+
+    async def _encode(self, obj: Any, subresource: str, *, is_apply: bool = False) -> bytes:
+        """Encode an object, adding its apiVersion and kind where Kubernetes does not take them from the path."""
+        needs_type = is_apply or (self.group, self.plural) not in IS_NAMESPACED
+        lacks_type = isinstance(obj, dict) and not (obj.get("apiVersion") and obj.get("kind"))
+        if needs_type and lacks_type and subresource in ("", "status"):
+            kind = obj.get("kind") or await self._client.kind_of(self.group, self.version, self.plural)
+            api_version = obj.get("apiVersion") or f"{self.group}/{self.version}".lstrip("/")
+            obj = {**obj, "apiVersion": api_version, "kind": kind} if kind else obj
+        return encode_json(obj)
 
     def _object(self, response: Response) -> JsonObject:
         if not isinstance(response, bytes):
@@ -421,7 +432,7 @@ class Resource:
         build_target = self._checked_target if name or subresource else self.target
         request = pb.CreateRequest(
             target=build_target(name, namespace, subresource),
-            json=encode_json(obj),
+            json=await self._encode(obj, subresource),
             options=self._client.write_options(dry_run, field_manager, field_validation),
         )
         return await self._write("Create", request.SerializeToString())
@@ -440,7 +451,7 @@ class Resource:
             obj = partial_objects.complete(obj, await self.get(meta.name(obj), namespace=meta.namespace(obj)))
         request = pb.UpdateRequest(
             target=await self._object_target(meta.metadata(obj).get("name", ""), meta.namespace(obj), subresource),
-            json=encode_json(obj),
+            json=await self._encode(obj, subresource),
             options=self._client.write_options(dry_run, field_manager, field_validation),
         )
         return await self._write("Update", request.SerializeToString())
@@ -463,10 +474,11 @@ class Resource:
         field_validation: str = "",
     ) -> JsonObject:
         """Patch an object and return the result. The default `type` is a JSON merge patch."""
+        is_apply = type is PatchType.APPLY
         request = pb.PatchRequest(
             target=await self._object_target(name, namespace, subresource),
             type=type.value,
-            body=encode_json(patch),
+            body=await self._encode(patch, subresource, is_apply=True) if is_apply else encode_json(patch),
             options=self._client.write_options(dry_run, field_manager, field_validation),
             force=force,
         )
