@@ -5,7 +5,8 @@ from __future__ import annotations
 import contextlib
 import functools
 import types
-from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin
+from collections.abc import Iterator
+from typing import Annotated, Any, Literal, NamedTuple, Union, get_args, get_origin
 
 import msgspec
 
@@ -43,11 +44,37 @@ def decode_field(cls: type, name: str, raw: Any) -> Any:
     return value
 
 
+def null_fields(hint: Any, raw: Any) -> Iterator[tuple[str | int, ...]]:
+    """Yield the path of each null in JSON data that is in a field whose class allows None there."""
+    hint = _unwrap(hint)
+    inner: list[tuple[Any, Any]] = []
+    if isinstance(raw, list) and get_args(hint):
+        inner = [(index, get_args(hint)[0]) for index in range(len(raw))]
+    elif isinstance(raw, dict) and get_origin(hint) is not None:
+        inner = [(key, each) for each in get_args(hint)[1:] for key in raw]
+    elif isinstance(raw, dict):
+        inner = [(field.key, field.hint) for field in _fields(hint) if field.key in raw]
+        yield from ((key,) for key, each in inner if raw[key] is None and _allows_none(each))
+    for key, each in inner:
+        if isinstance(raw[key], dict | list):
+            yield from ((key, *path) for path in null_fields(each, raw[key]))
+
+
+def _allows_none(hint: Any) -> bool:
+    is_choice = get_origin(hint) in (Annotated, Union, types.UnionType, Literal)
+    return hint in (Any, None, types.NoneType) or (is_choice and any(map(_allows_none, get_args(hint))))
+
+
+def _unwrap(hint: Any) -> Any:
+    while get_origin(hint) in (Annotated, Union, types.UnionType):
+        hint = next(each for each in get_args(hint) if each is not types.NoneType)
+    return hint
+
+
 def _decode(hint: Any, raw: Any, substitute: Any) -> Any:
     with contextlib.suppress(msgspec.ValidationError, TypeError):  # msgspec lacks some of pydantic's types.
         return msgspec.convert(raw, hint, dec_hook=pydantic_models.decode)
-    while get_origin(hint) in (Annotated, Union, types.UnionType):
-        hint = next(each for each in get_args(hint) if each is not types.NoneType)
+    hint = _unwrap(hint)
     if get_origin(hint) is list and isinstance(raw, list):
         others = dict(enumerate(substitute or ()))
         return [_decode(get_args(hint)[0], item, others.get(index)) for index, item in enumerate(raw)]

@@ -10,7 +10,8 @@ from typing import Any, get_args
 
 import msgspec
 
-from argosy.custom_resources import pydantic_models
+from argosy.custom_resources import naive_times, pydantic_models
+from argosy.custom_resources.declarations import declared_field
 from argosy.custom_resources.markers import Field
 
 
@@ -33,6 +34,7 @@ class _StructField(msgspec.Struct, frozen=True):
     list_keys: Sequence[str]
     may_stand_for_absent: bool
     """Whether the default is one that `_stands_for_absent` can accept."""
+    holds_times: bool
 
 
 def of(value: Any) -> list[Member] | None:
@@ -70,6 +72,8 @@ def _stands_for_absent(value: object, default: object) -> bool:
     if isinstance(default, float) and not math.isfinite(default):
         # JSON has no such number, but an absent field is read as its default. NaN does not equal itself.
         return repr(value) == repr(default)
+    if isinstance(default, bytes) and not default:  # The format `byte` does not allow an empty string.
+        return bool(value == default)
     return value is None is default
 
 
@@ -83,6 +87,8 @@ def _of_struct(struct: msgspec.Struct) -> list[Member]:
         is_omitted = value is msgspec.UNSET or (
             field.may_stand_for_absent and _stands_for_absent(value, field.default)
         )
+        if field.holds_times:
+            value = naive_times.with_zones(value)
         found.append(Member(field.key, value, is_omitted, is_assigned, field.list_keys))
     return found
 
@@ -94,8 +100,9 @@ def _struct_fields(cls: type[msgspec.Struct]) -> list[_StructField]:
             each.name,
             each.encode_name,
             each.default,
-            _list_keys(each.type),
+            _list_keys(declared_field(cls, each.name)) or _list_keys(each.type),
             may_stand_for_absent=_stands_for_absent(each.default, each.default),
+            holds_times=naive_times.holds_times(each.type),
         )
         for each in msgspec.structs.fields(cls)
     ]
@@ -123,7 +130,7 @@ def _of_pydantic(model: Any) -> list[Member]:
     for name, field in type(model).model_fields.items():
         key = field.serialization_alias or name
         if key in dumped:
-            value = dumped[key]
+            value = naive_times.with_zones(dumped[key]) if naive_times.holds_times(field.annotation) else dumped[key]
             is_omitted = _stands_for_absent(value, field.default)
             found.append(Member(key, value, is_omitted, name in model.model_fields_set))
     return found + [Member(key, dumped[key]) for key in model.model_extra or ()]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, dataclass_transform
 
 import msgspec
 
-from argosy.custom_resources import pydantic_models
+from argosy.custom_resources import declarations, pydantic_models
 from argosy.custom_resources.markers import Rule
 from argosy.custom_resources.round_trip import Tracked, remember, set_slot, to_json
 from argosy.objects.types import JsonObject
@@ -20,6 +20,16 @@ def _copy_default(default: object) -> object:
     if isinstance(value, Tracked):  # This tells it from an equal instance that user code created.
         set_slot(value, "_argosy_assigned", frozenset())
     return value
+
+
+def _is_mutable(value: object) -> bool:
+    return isinstance(value, list | dict | set | msgspec.Struct) or pydantic_models.is_model(type(value))
+
+
+def _copying_its_default(field: Any) -> Any:
+    if not _is_mutable(field.default):
+        return field
+    return msgspec.field(default_factory=partial(_copy_default, field.default), name=field.name)
 
 
 def is_left_at_default(model: Model, name: str) -> bool:
@@ -45,16 +55,24 @@ class ModelMeta(msgspec.StructMeta):
         rules: Sequence[Rule | str] = (),
         **options: Any,
     ) -> Any:
-        mutable = {
-            key: value
-            for key, value in namespace.items()
-            if not key.startswith("__")
-            and (isinstance(value, list | dict | set | msgspec.Struct) or pydantic_models.is_model(type(value)))
+        declarations.warn_about_pydantic_config(name, namespace)
+        own = {key: value for key, value in namespace.items() if not key.startswith("__")}
+        declared = {
+            key: declarations.parse(value, f"{name}.{key}")
+            for key, value in own.items()
+            if declarations.is_declaration(value)
         }
-        copied = {key: msgspec.field(default_factory=partial(_copy_default, value)) for key, value in mutable.items()}
+        fields = {key: msgspec.field(default=value) for key, value in own.items() if _is_mutable(value)}
+        fields |= {key: each.field for key, each in declared.items()}
+        copied = {key: _copying_its_default(field) for key, field in fields.items()}
         created: Any = super().__new__(cls, name, bases, namespace | copied, **{"kw_only": True, **options})
-        for key in mutable.keys() - created.__struct_fields__:
-            setattr(created, key, mutable[key])  # This one is a class variable.
+        for key in fields.keys() - created.__struct_fields__:
+            if key in declared and not (key.isupper() or key.startswith("_")):  # A constant may hold constraints.
+                raise TypeError(f"{name}.{key} is declared as a field, but has no type annotation")
+            setattr(created, key, own[key])  # This one is a class variable.
+        # As in pydantic, a field that is declared again loses the constraints of its base.
+        redeclared = dict.fromkeys((*own, *namespace.get("__annotations__", ())))
+        created.__declared_fields__ = redeclared | {key: each.constraints for key, each in declared.items()}
         created.__rules__ = (*getattr(created, "__rules__", ()), *([rules] if isinstance(rules, str) else rules))
         return created
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, get_args
+
+import msgspec
 
 from argosy.cel.string_formats import is_known_format
+from argosy.custom_resources import naive_times
 from argosy.custom_resources.markers import INT_OR_STRING, PRESERVE_UNKNOWN, Field, Rule
 from argosy.objects.types import JsonObject
 
@@ -29,6 +32,10 @@ def structural_schema(model: Any, schema_of: Callable[[type], JsonObject]) -> Js
             _check_fields(schema["cls"])
             return super().model_schema(schema)
 
+        def datetime_schema(self, schema: Any) -> Any:
+            is_naive = schema.get("tz_constraint") == "naive"  # The format date-time requires a zone.
+            return {"type": "string"} if is_naive else super().datetime_schema(schema)
+
         def function_plain_schema(self, schema: Any) -> Any:
             inner = schema.get("metadata", {}).get("argosy_model")
             return schema_of(inner) if inner else super().function_plain_schema(schema)
@@ -42,8 +49,27 @@ def _check_fields(model: Any) -> None:
         where = f"{model.__name__}.{name}"
         if (field.validation_alias or name) != (field.serialization_alias or name):
             raise TypeError(f"{where}: a field has one name in a CRD; use alias= for both directions")
-        if any(isinstance(marker, Field | Rule) for marker in field.metadata):
-            raise TypeError(f"{where}: pydantic ignores argosy's markers; use pydantic.Field and json_schema_extra")
+        if any(map(_has_foreign_marker, (field.default, field.annotation, *field.metadata))):
+            raise TypeError(
+                f"{where}: pydantic ignores argosy's markers, and msgspec's too; "
+                "use pydantic.Field and json_schema_extra"
+            )
+
+
+def _has_foreign_marker(hint: object) -> bool:
+    is_marker = isinstance(hint, Field | Rule | msgspec.Meta) or type(hint) is type(msgspec.field())
+    return is_marker or any(map(_has_foreign_marker, get_args(hint)))
+
+
+def check_default(schema: JsonObject, where: str) -> None:
+    """Remove a field's default if it is empty bytes, and raise TypeError if it is a time without a zone.
+
+    The API server would reject the whole CRD for either.
+    """
+    if schema.get("format") == "byte" and schema.get("default") == "":
+        del schema["default"]
+    elif schema.get("format") == "date-time" and naive_times.is_naive(schema.get("default")):
+        raise TypeError(f"{where}: the default {schema['default']} has no time zone; add one, such as tzinfo=UTC")
 
 
 @dataclass(frozen=True)
@@ -70,6 +96,7 @@ class _Rewriter:
             schema.pop("nullable", None)
         elif "default" in schema:
             schema["default"] = _without_nulls(schema["default"], schema)
+        check_default(schema, where)
         is_described = schema.keys() & {"properties", "additionalProperties", INT_OR_STRING}
         if schema.get("type", "object") == "object" and not is_described:
             schema[PRESERVE_UNKNOWN] = True

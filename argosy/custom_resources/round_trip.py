@@ -17,6 +17,7 @@ import msgspec
 
 from argosy.custom_resources import members, pydantic_models
 from argosy.custom_resources.members import Member
+from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 
 _SCALARS: Final = frozenset({str, int, float, bool, type(None), msgspec.UnsetType})
@@ -169,11 +170,11 @@ class _Writer(msgspec.Struct):
         for each in found:
             place = origin.fields.get(each.key, _NEW)
             if each.is_omitted:
-                if _is_unchanged(None, place):
+                if _is_unchanged("" if each.value == b"" else None, place):
                     written[each.key] = msgspec.to_builtins(place.raw)
                 continue
             result = writer.write(each.value, place, each.list_keys)
-            is_default = place.raw is _ABSENT and result == place.view and not each.is_assigned
+            is_default = place.raw is _ABSENT and is_json_equal(result, place.view) and not each.is_assigned
             if self.defaults or is_new or not is_default:
                 written[each.key] = result
         if isinstance(origin.raw, dict) and origin.raw is not origin.view:

@@ -16,11 +16,11 @@ from typing import Annotated, Any, Final, Literal, NotRequired, Required, get_ar
 
 import msgspec
 
-from argosy.custom_resources import pydantic_models
+from argosy.custom_resources import declarations, pydantic_models
 from argosy.custom_resources.condition import Condition
 from argosy.custom_resources.docstrings import class_description, field_descriptions
 from argosy.custom_resources.markers import INT_OR_STRING, PRESERVE_UNKNOWN, Field, Rule
-from argosy.custom_resources.pydantic_schema import structural_schema
+from argosy.custom_resources.pydantic_schema import check_default, structural_schema
 from argosy.custom_resources.round_trip import to_json
 from argosy.objects.types import JsonObject
 
@@ -40,7 +40,6 @@ _SETS: Final = (set, frozenset, abc.Set)
 _MAPS: Final = (dict, abc.Mapping, abc.MutableMapping)
 _NUMBERS: Final = ("integer", "number")
 _LENGTH_UNITS: Final = {"string": "Length", "array": "Items", "object": "Properties"}
-_META_CONSTRAINTS: Final = ("ge", "gt", "le", "lt", "multiple_of", "min_length", "max_length", "pattern")
 _SUPPORTED: Final = (
     "use str, int, float, bool, bytes, datetime, date, Literal, an Enum, a Model, list[X], set[X], dict[str, X], "
     "X | None, int | str or Any"
@@ -58,6 +57,8 @@ def object_schema(cls: type, parents: Sequence[type] = ()) -> JsonObject:
     for name, json_name, is_required, default in _fields(cls, hints):
         where = f"{cls.__name__}.{name}"
         schema = properties[json_name] = _schema(hints[name], where, (*parents, cls))
+        if (declared := declarations.declared_field(cls, name)) is not None:
+            _constrain(schema, declared, where)
         if name in descriptions:
             schema["description"] = descriptions[name]
         if is_required:
@@ -66,6 +67,7 @@ def object_schema(cls: type, parents: Sequence[type] = ()) -> JsonObject:
             schema.pop("nullable", None)
         elif default is not msgspec.NODEFAULT:
             schema["default"] = _checked_default(default, hints[name], where)
+            check_default(schema, where)
     found: JsonObject = {"type": "object", "properties": properties}
     if description := class_description(cls):
         found["description"] = description
@@ -94,6 +96,8 @@ def _fields(cls: Any, hints: dict[str, Any]) -> list[tuple[str, str, bool, objec
 
 
 def _checked_default(default: object, hint: Any, where: str) -> Any:
+    if declarations.is_declaration(default):
+        raise TypeError(f"{where}: only an argosy.Model understands {type(default).__name__} in place of a default")
     value = to_json(default)
     try:
         msgspec.convert(value, hint, dec_hook=pydantic_models.decode)
@@ -107,7 +111,9 @@ def _schema(hint: Any, where: str, parents: Sequence[type]) -> JsonObject:
     if origin in (Annotated, Required, NotRequired):
         schema = _schema(arguments[0], where, parents)
         for marker in arguments[1:]:
-            _constrain(schema, _as_field(marker, where), where)
+            if (field := declarations.as_field(marker)) is None:
+                raise _unsupported(marker, where, "write constraints with argosy.Field")
+            _constrain(schema, field, where)
         return schema
     if isinstance(hint, typing.NewType):
         return _schema(hint.__supertype__, where, parents)
@@ -183,23 +189,6 @@ def _list_schema(hint: Any, where: str, parents: Sequence[type]) -> JsonObject:
     elif item is Condition:
         schema |= {_LIST_TYPE: "map", _LIST_MAP_KEYS: ["type"]}
     return schema
-
-
-def _as_field(marker: object, where: str) -> Field:
-    """Convert a marker from a type annotation, such as the `Rule` in `Annotated[int, Rule(...)]`, to a `Field`.
-
-    The marker may be a Field, a Rule, a description string or a `msgspec.Meta`. Anything else raises TypeError, which
-    names the location `where`.
-    """
-    if isinstance(marker, Field):
-        return marker
-    if isinstance(marker, Rule):
-        return Field(rules=[marker])
-    if isinstance(marker, str):
-        return Field(description=marker)
-    if isinstance(marker, msgspec.Meta):
-        return Field(description=marker.description, **{name: getattr(marker, name) for name in _META_CONSTRAINTS})
-    raise _unsupported(marker, where, "write constraints with argosy.Field")
 
 
 def _constrain(schema: JsonObject, field: Field, where: str) -> None:

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from typing import Any
 
+from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 
 
 def create_merge_patch(old: JsonObject, new: JsonObject) -> JsonObject:
     """Return the patch that turns `old` into `new`.
 
-    A null field counts as missing, because no patch can set one. As in Python, true equals 1.
+    A null field counts as missing, because no patch can set one.
     """
     patch: JsonObject = {key: None for key, value in old.items() if value is not None and new.get(key) is None}
     for key, value in new.items():
         before = old.get(key)
-        if value is None or value == before:
+        if value is None or is_json_equal(value, before):
             continue
         if not (isinstance(value, dict) and isinstance(before, dict)):
             patch[key] = value

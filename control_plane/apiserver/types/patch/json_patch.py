@@ -18,6 +18,7 @@ from argosy.control_plane.apiserver.types.patch.errors import malformed_patch_er
 from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, SchemaType
 from argosy.objects import errors as status
 from argosy.objects import meta
+from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 
 MAX_OPERATIONS = 10_000
@@ -183,25 +184,6 @@ def _test(obj: Any, operation: JsonObject) -> None:
         empty_structs.drop_empty_structs(actual), operation["value"]
     ):
         raise jsonpatch.JsonPatchTestFailed(f"testing value {operation['path']} failed: test failed")
-
-
-def is_json_equal(left: Any, right: Any) -> bool:
-    """Return whether two JSON values are equal. True differs from 1, but 1 equals 1.0."""
-    if isinstance(left, bool) or isinstance(right, bool):
-        return left is right
-    if isinstance(left, dict):
-        return (
-            isinstance(right, dict)
-            and left.keys() == right.keys()
-            and all(is_json_equal(left[k], right[k]) for k in left)
-        )
-    if isinstance(left, list):
-        return (
-            isinstance(right, list)
-            and len(left) == len(right)
-            and all(is_json_equal(one, other) for one, other in zip(left, right, strict=True))
-        )
-    return type(right) not in (dict, list) and bool(left == right)
 
 
 def json_type_name(value: object) -> str:

@@ -4,7 +4,7 @@ import copy
 import dataclasses
 import pickle
 import random
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Annotated, Any, TypedDict
 
 import msgspec
@@ -83,8 +83,8 @@ def edit(rng: random.Random, pool: Any, expected: dict) -> None:
                 items.append(items.pop(at))
                 raws.append(raws.pop(at))
             case 3:
-                items.insert(at, type(items[0])(image=f"new{step}", cpus=9, since=datetime(2020, 1, 1)))
-                raws.insert(at, {"image": f"new{step}", "cpus": 9, "since": "2020-01-01T00:00:00"})
+                items.insert(at, type(items[0])(image=f"new{step}", cpus=9, since=datetime(2020, 1, 1, tzinfo=UTC)))
+                raws.insert(at, {"image": f"new{step}", "cpus": 9, "since": "2020-01-01T00:00:00Z"})
             case 4 if len(items) > 1:
                 del items[at], raws[at]
             case 5:
