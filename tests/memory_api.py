@@ -11,6 +11,7 @@ import operator
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
+import jsonpatch
 import orjson
 
 from argosy.client import SERVICE, STATUS_KEY, Client
@@ -193,7 +194,9 @@ class MemoryApi:
             if "spec" in patch or ("metadata" in patch and "status" not in patch):
                 return self._replace("patch", request.target, lambda old: apply_container_patch(old, patch))
             return self._replace("patch", request.target, lambda old: apply_status_patch(old, patch))
-        assert request.type == pb.PatchRequest.MERGE, "this API knows merge patches, and conditions by strategic ones"
+        if request.type == pb.PatchRequest.JSON:
+            return self._replace("patch", request.target, lambda old: jsonpatch.apply_patch(old, patch))
+        assert request.type == pb.PatchRequest.MERGE, "this API does not know server-side apply"
         return self._replace("patch", request.target, lambda old: apply_merge_patch(old, patch))
 
     def _replace(self, verb: str, target: pb.Target, change: Callable[[JsonObject], JsonObject]) -> bytes:

@@ -13,13 +13,15 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from argosy import logs
+from argosy.custom_resources import naive_times
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.merge_patch import create_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.operators import status_merge
+from argosy.operators import status_merge, status_patch
 from argosy.operators.caches import Cached
 from argosy.operators.own_writes import Change, OwnWrites
+from argosy.sdk.resource import PatchType
 
 log = logs.get("argosy.operator")
 
@@ -55,6 +57,12 @@ def _is_older(cached: JsonObject, written: JsonObject) -> bool:
     old = meta.resource_version(cached)
     new = meta.resource_version(written)
     return old.isdecimal() and new.isdecimal() and int(old) < int(new) and meta.uid(cached) == meta.uid(written)
+
+
+def _with_rejected_times_zoned(status: JsonObject, error: ApiError) -> JsonObject:
+    """Add a zone to the naive times that the server rejected. Only its schema says which untyped values need one."""
+    zoned: JsonObject = naive_times.with_zones(status, lambda text: f'date-time: "{text}"' in error.message)
+    return zoned
 
 
 class ObjectWriter:
@@ -118,20 +126,25 @@ class ObjectWriter:
         """
         unsaved = self.unsaved[key]
 
-        def patch_for(current: JsonObject) -> JsonObject:
+        def patch_for(current: JsonObject) -> status_patch.Patch:
             merged = unsaved.on_top_of(current)
             if merged.conflicts:
                 fields = ",".join(merged.conflicts)
                 log.warning("another writer changed the same status fields, will run again", key=key, fields=fields)
                 self._own_writes.enqueue(key)
-            patch = create_merge_patch(meta.status(current), merged.status)
-            return {"status": patch} if patch else {}
+            return status_patch.create(meta.status(current), merged.status, unsaved.status, self._cached.type.model)
 
         try:
             written = await self._update(key, unsaved.base, patch_for, subresource="status")
         except ApiError as error:
             if error.code == 409:  # The work queue reports every other error.
                 log.warning("cannot save the status, will retry", key=key, error=error.message)
+            if (
+                error.code == 422
+                and (zoned := _with_rejected_times_zoned(unsaved.status, error)) is not unsaved.status
+            ):
+                self.unsaved[key] = replace(unsaved, status=zoned)
+                return await self.save_status(key)
             if error.code in (413, 422):
                 self._drop_invalid(key, error)
             raise
@@ -154,17 +167,18 @@ class ObjectWriter:
         self,
         key: str,
         obj: JsonObject,
-        patch_for: Callable[[JsonObject], JsonObject],
+        patch_for: Callable[[JsonObject], status_patch.Patch],
         subresource: str = "",
         max_conflicts: int = MAX_CONFLICTS,
     ) -> JsonObject | None:
-        """Send the merge patch that `patch_for` returns. Return the result, or None if the object is gone."""
+        """Send the patch that `patch_for` returns. Return the result, or None if the object is gone."""
         versions = [meta.resource_version(obj)]
         while patch := patch_for(obj):
-            body = {**patch, "metadata": {**meta.metadata(patch), "resourceVersion": versions[-1]}}
+            body = status_patch.with_version(patch, versions[-1])
+            kind = PatchType.JSON if isinstance(body, list) else PatchType.MERGE
             try:
                 written = await self._cached.handle.patch(
-                    meta.name(obj), body, namespace=meta.namespace(obj), subresource=subresource
+                    meta.name(obj), body, namespace=meta.namespace(obj), type=kind, subresource=subresource
                 )
             except ApiError as error:
                 if error.code != 404 and (error.code != 409 or len(versions) > max_conflicts):

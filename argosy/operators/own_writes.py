@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 import orjson
 
 from argosy.objects import meta
+from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 from argosy.sdk.writing import write_log
 
@@ -127,7 +128,7 @@ class Progress(enum.Enum):
 
 def progress_between(old: JsonObject, new: JsonObject) -> Progress:
     """Classify the difference between two statuses."""
-    if old == new:
+    if is_json_equal(old, new):
         return Progress.NONE
     before = _TIME.sub(b"", orjson.dumps(old, option=orjson.OPT_SORT_KEYS))
     after = _TIME.sub(b"", orjson.dumps(new, option=orjson.OPT_SORT_KEYS))

@@ -19,6 +19,7 @@ from argosy.base.errors import describe_error
 from argosy.controller import Context, Controller
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 from argosy.operators import status, threads
 from argosy.operators.caches import OperatorInformers, ReconcilerCaches
@@ -62,7 +63,7 @@ class Attempt(NamedTuple):
 
     def has_changed(self, result: status.Salvaged) -> bool:
         """Return whether `result` differs from the status that user code was given."""
-        return bool(result.problems) or result.fields != self.initial_status
+        return bool(result.problems) or not is_json_equal(result.fields, self.initial_status)
 
 
 class ReconcileLoop(Controller[Any]):

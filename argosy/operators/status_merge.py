@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
+from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 
 LIST_KEYS: Final = ("type", "name", "id")
@@ -34,9 +35,9 @@ def with_defaults(status: JsonObject, defaults: JsonObject) -> JsonObject:
 
 
 def _merge(base: Any, ours: Any, theirs: Any, path: str, conflicts: list[str]) -> Any:
-    if ours in (base, theirs):
+    if is_json_equal(ours, base) or is_json_equal(ours, theirs):
         return theirs
-    if theirs == base:
+    if is_json_equal(theirs, base):
         return ours
     if isinstance(ours, dict) and isinstance(theirs, dict) and isinstance(base, dict | None):
         fields = {
@@ -50,7 +51,7 @@ def _merge(base: Any, ours: Any, theirs: Any, path: str, conflicts: list[str]) -
             if all(_is_keyed(each, key) for each in (base, ours, theirs)):
                 merged = _merge(_by_key(base, key), _by_key(ours, key), _by_key(theirs, key), path, conflicts)
                 return list(merged.values())
-        if ours[: len(base)] == base:
+        if is_json_equal(ours[: len(base)], base):
             return theirs + [item for item in ours[len(base) :] if item not in theirs]
     conflicts.append(path)
     return theirs
