@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.admission import AdmissionCallbacks, DataDirectory, PeerAdmission
+from argosy.etcd.consensus.data_check import DataCheck, DataCheckCallbacks
 from argosy.etcd.consensus.leadership_transfer import LeadershipTransfer
 from argosy.etcd.consensus.lessor import Lessor
 from argosy.etcd.consensus.membership import Membership
@@ -26,7 +27,7 @@ from argosy.etcd.consensus.reads import LinearizableReads
 from argosy.etcd.consensus.reconfiguration import Reconfiguration, ReconfigurationCallbacks
 from argosy.etcd.consensus.syncobj import RaftCallbacks, RaftMembers, RaftStorage
 from argosy.etcd.snapshot_file.restore import restore_initial_snapshot
-from argosy.etcd.state.machine import StateMachine
+from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.etcd.storage.identity import IdentityFile, MemberIdentity
 from argosy.etcd.storage.marks import MarksFile
 from argosy.etcd.storage.recovery import align_wal_with_snapshot
@@ -52,6 +53,7 @@ class MemberCallbacks:
     is_stopped: Callable[[], bool]
     tick_soon: Callable[[], None]
     spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]]
+    propose: Callable[[CommandKind, bytes], Awaitable[bytes]]
     revoke: Callable[[int], Awaitable[object]]
     """Revokes an expired lease, given its ID."""
 
@@ -90,6 +92,7 @@ class MemberComponents:
     admission: PeerAdmission
     leadership_transfer: LeadershipTransfer
     reconfiguration: Reconfiguration
+    data_check: DataCheck
 
 
 def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> MemberComponents:
@@ -138,13 +141,20 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
     # Starting Raft above may sync the log, when the member cannot handle this callback yet.
     wal.on_durable = callbacks.on_durable
     transfer = LeadershipTransfer(raft, membership, callbacks.is_stopped, callbacks.tick_soon)
+    checking = DataCheckCallbacks(callbacks.propose, peers.send, callbacks.spawn)
+    data_check = DataCheck(deps.machine, membership, raft, peer_requests, rng, checking)
     reconfiguration = Reconfiguration(
         config,
         deps.machine,
         membership,
         raft,
         peers,
-        ReconfigurationCallbacks(admission.outdated_peers, transfer.transfer_to_any_voter, callbacks.tick_soon),
+        ReconfigurationCallbacks(
+            admission.outdated_peers,
+            transfer.transfer_to_any_voter,
+            callbacks.tick_soon,
+            data_check.require_same_data,
+        ),
     )
     return MemberComponents(
         wal=wal,
@@ -157,6 +167,7 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
         admission=admission,
         leadership_transfer=transfer,
         reconfiguration=reconfiguration,
+        data_check=data_check,
     )
 
 

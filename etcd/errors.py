@@ -18,6 +18,9 @@ UNAVAILABLE = 14
 DATA_LOSS = 15
 UNAUTHENTICATED = 16
 
+DISK_FULL_STATUS = "etcdserver: this member's disk is nearly full"
+"""One of the errors in a Status response. Only Argosy sends it."""
+
 
 class EtcdError(Exception):
     """A request was rejected or failed. `code` is the gRPC status code."""
@@ -207,6 +210,15 @@ def server_stopped() -> EtcdError:
 def corrupt_cluster() -> EtcdError:
     """Return etcd's error for a request that is refused because the cluster's data is corrupt."""
     return EtcdError(DATA_LOSS, "etcdserver: corrupt cluster")
+
+
+def learner_differs(learner: str, leader: str) -> EtcdError:
+    """Return the error for promoting a learner whose data is not the leader's. etcd has no such check."""
+    return EtcdError(
+        DATA_LOSS,
+        f"etcdserver: the learner is not promoted, because it has {learner} where the leader has {leader}; remove it "
+        "and add it again",
+    )
 
 
 # Users and roles

@@ -7,7 +7,7 @@ instead of TCP, and disk I/O inline instead of in threads. argosy.etcd.assembly 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from contextlib import ExitStack
 
 from argosy import logs
@@ -24,7 +24,7 @@ from argosy.etcd.consensus.peers import PeerTransport
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.syncobj import NEVER_APPENDED_CODES, RaftCallbacks
 from argosy.etcd.errors import EtcdError
-from argosy.etcd.service.nospace_alarm import NospaceAlarm
+from argosy.etcd.service.nospace_alarm import NospaceAlarm, NospaceCallbacks
 from argosy.etcd.service.store import MemberInfo
 from argosy.etcd.state.compaction import Compactor
 from argosy.etcd.state.machine import CommandKind, StateMachine, Waiter
@@ -113,7 +113,7 @@ class Member:
         self._leader = ""
         """The leader that `_after_step` last saw. When it changes, waiting reads and writes are retried."""
         self._url_publisher = ClientUrlPublisher(config, self.state_machine, self.propose)
-        self._nospace_alarm = NospaceAlarm(self, host.disk, config, self._when_idle)
+        self._was_corrupt = False
         self._background: dict[asyncio.Task[None], None] = {}
         """The background tasks, which are cancelled when the member stops."""
 
@@ -224,6 +224,7 @@ class Member:
             is_stopped=self._stop.is_set,
             tick_soon=self._tick_soon,
             spawn=self._spawn,
+            propose=self.propose,
             revoke=self._revoke,
         )
         parts = assemble_member(given, callbacks)
@@ -237,6 +238,11 @@ class Member:
         self._admission = parts.admission
         self._leadership_transfer = parts.leadership_transfer
         self._reconfiguration = parts.reconfiguration
+        self._data_check = parts.data_check
+        space = NospaceCallbacks(self._spawn, parts.leadership_transfer.transfer_to_any_voter)
+        self._nospace_alarm = NospaceAlarm(
+            self, self._host.disk, self.config, parts.membership, parts.peer_requests, space
+        )
         self.is_open = True
 
     def _writer(self) -> SubmitDiskJob:
@@ -323,8 +329,10 @@ class Member:
     def _sweep(self) -> None:
         self._batcher.expire_waiting()
         self._reads.expire_overdue()
-        if self.raft.is_leader:
+        self._follow_corrupt_alarm()
+        if self.raft.is_leader and not self._was_corrupt:
             self._leases.revoke_expired()
+        self._data_check.poll()
         if self.raft.leader and self._url_publisher.needs_publishing and self.server is not None:
             self._spawn(self._url_publisher.publish(self.server.address))
         self._nospace_alarm.check_space()
@@ -335,15 +343,20 @@ class Member:
         if self._wal.since_snapshot_bytes > limit or is_overdue or self._snapshots.is_wanted:
             self.raft.request_snapshot()
 
+    def _follow_corrupt_alarm(self) -> None:
+        """End watches under a CORRUPT alarm, and renew all leases after it, because clients could not."""
+        if self.state_machine.is_corrupt:
+            for stream in list(self.watch_hub.streams):
+                stream.close()
+        elif self._was_corrupt and self.raft.is_leader:
+            self._leases.promote()
+        self._was_corrupt = self.state_machine.is_corrupt
+
     def _spawn(self, work: object) -> asyncio.Task[None]:
         task: asyncio.Task[None] = background.spawn(work, "member job")  # type: ignore[arg-type]
         self._background[task] = None
         task.add_done_callback(lambda done: self._background.pop(done, None))
         return task
-
-    def _when_idle(self, work: Callable[[], Coroutine[object, object, None]]) -> None:
-        if not self._background:
-            self._spawn(work())
 
     async def _revoke(self, lease_id: int) -> None:
         await self.propose(CommandKind.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=lease_id).SerializeToString())
@@ -423,12 +436,14 @@ class Member:
         """Do the follow-up work after a command from the Raft log has been applied.
 
         A compaction schedules the freeing of old versions, and a user's login records its token. On the leader, a
-        lease grant starts the lease's TTL.
+        lease grant starts the lease's TTL. An alarm command may be the marker of a data check.
         """
         if kind == CommandKind.COMPACT:
             self.compactor.schedule()
         elif kind == CommandKind.LEASE_GRANT and self._was_leader:
             self._leases.on_lease_granted(pb.LeaseGrantRequest.FromString(request).ID)
+        elif kind == CommandKind.ALARM:
+            self._data_check.on_alarm_applied(request)
         elif kind == CommandKind.LOGIN:
             self.tokens.add(users_pb2.Login.FromString(request), self.clock.monotonic())
 
@@ -471,6 +486,7 @@ class Member:
     def _link_down(self, peer: str) -> None:
         self._reconfiguration.on_disconnected(peer)
         self._admission.on_disconnected(peer)
+        self._data_check.on_disconnected(peer)
         self._wake()  # an election may be due sooner
 
     def _receive(self, peer: str, message: messages.PeerMessage) -> None:
@@ -502,6 +518,8 @@ class Member:
                 self._spawn(self._peer_requests.handle_request(peer, message))
         elif isinstance(message, messages.PeerResponse):
             self._reads.handle_response(message)
+        elif isinstance(message, messages.DataDigest):
+            self._data_check.on_digest(peer, message)
         elif isinstance(message, messages.MemberChangeRequest):
             self._spawn(self._reconfiguration.handle_request(peer, message))
         elif isinstance(message, messages.MemberChangeResponse):
@@ -543,8 +561,9 @@ class Member:
         return self._wal.disk_bytes() + self._snapshots.size_bytes
 
     def status_errors(self) -> list[str]:
-        """Return the errors to report in the Status RPC: "no leader" if none is known, and otherwise none."""
-        return [] if self.raft.leader else ["etcdserver: no leader"]
+        """Return the errors to report in the Status RPC, apart from alarms."""
+        found = [] if self.raft.leader else ["etcdserver: no leader"]
+        return [*found, errors.DISK_FULL_STATUS] if self._nospace_alarm.is_disk_full else found
 
     async def move_leader(self, target_id: int) -> None:
         """Transfer Raft leadership to the member with this ID."""

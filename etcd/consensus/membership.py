@@ -69,6 +69,10 @@ class Membership:
         """Return the ID of the member whose key (the name used between peers) is `key`, or 0 if there is none."""
         return next((row.id for row in self.table.rows if row.key == key), 0)
 
+    def label(self, key: str) -> str:
+        """Return the human-readable name of the member with this key, or the key if it has none yet."""
+        return next((row.name for row in self.table.rows if row.key == key), "") or key
+
     def has_foreign_data_dir(self, name: str) -> bool:
         """Return whether `name` is a different member than the one that this data directory belongs to.
 

@@ -184,10 +184,7 @@ class Pong(Message, tag="pong"):
 
 
 class PeerRequest(Message, tag="ask"):
-    """A follower's request to the leader.
-
-    `what` is `read_index` (the argument is the follower's term), or `keep_alive` or `left_ms` (it is a lease ID).
-    """
+    """A request to another member, usually the leader. `what` names one of the handlers in `PeerRequests`."""
 
     number: int
     what: str
@@ -203,6 +200,19 @@ class PeerResponse(Message, tag="answer"):
     ok: bool
     value: int
     error: str
+
+
+class DataDigest(Message, tag="digest"):
+    """A member's data when it applied the marker with `token`, at the log's `index` (data_check.py).
+
+    It is sent only to a member that announced the marker, because older releases would close the link.
+    """
+
+    token: int
+    index: int
+    revision: int
+    key_count: int
+    checksum: int
 
 
 class MemberChangeRequest(Message, tag="change"):
@@ -243,6 +253,7 @@ PeerMessage = (
     | IdentityRequest
     | IdentityResponse
     | RemovalNotice
+    | DataDigest
     | MemberChangeRequest
     | MemberChangeResponse
 )

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+import contextlib
+from collections.abc import Awaitable, Callable, Sequence
 
 from argosy.etcd import errors
 from argosy.etcd.consensus import extensions, messages
@@ -12,6 +13,13 @@ from argosy.etcd.consensus.read_index import READ_TIMEOUT_S, fail_with_timeout
 from argosy.etcd.errors import EtcdError
 from argosy.host import Clock
 
+MEMBER_TIMEOUT_S = 1.0
+"""How long `request_from_members` waits for a member."""
+
+
+class _RejectedError(EtcdError):
+    """The peer responded with an error."""
+
 
 class PeerRequests:
     """Both sides of peer requests: a member sends them as a follower and handles them as the leader."""
@@ -19,6 +27,8 @@ class PeerRequests:
     def __init__(self, raft: Raft, send: Callable[[str, bytes], bool], clock: Clock) -> None:
         self.handlers: dict[str, Callable[[int], Awaitable[int]]] = {}
         """The leader's handlers by request name, which may raise EtcdError. Each component adds its own."""
+        self.member_handlers: dict[str, Callable[[str, int], int]] = {extensions.PROBE_REQUEST: lambda *_: 1}
+        """The handlers that every member serves, which get the peer and the argument and never fail."""
         self._raft = raft
         self._send = send
         self._waiting: dict[int, asyncio.Future[int]] = {}
@@ -44,6 +54,24 @@ class PeerRequests:
             timer.cancel()
             del self._waiting[number]
 
+    async def request_from_members(self, what: str, argument: int, peers: Sequence[str]) -> dict[str, int | None]:
+        """Send a request that every member serves to `peers`, and return the results of those that respond.
+
+        The result is None for a peer whose release does not know the request.
+        """
+        results: dict[str, int | None] = {}
+
+        async def request_from(peer: str) -> None:
+            with contextlib.suppress(EtcdError, TimeoutError):
+                try:
+                    async with asyncio.timeout(MEMBER_TIMEOUT_S):
+                        results[peer] = await self.request(what, argument, peer)
+                except _RejectedError:
+                    results[peer] = None
+
+        await asyncio.gather(*map(request_from, peers))
+        return results
+
     def request_nowait(self, what: str, argument: int) -> None:
         """Send the request `what` to the Raft leader, without waiting for the response.
 
@@ -63,14 +91,13 @@ class PeerRequests:
     async def handle_request(self, peer: str, request: messages.PeerRequest) -> None:
         """Handle a peer's request and send it the result or the error.
 
-        Any member answers the request that asks whether it supports the newer command kinds. All other requests fail
-        unless this member is the leader.
+        A request that is not in `member_handlers` fails unless this member is the leader.
         """
         response = messages.PeerResponse(request.number, True, 0, "")
         try:
             handler = self.handlers.get(request.what)
-            if request.what == extensions.PROBE_REQUEST:
-                response.value = 1
+            if request.what in self.member_handlers:
+                response.value = self.member_handlers[request.what](peer, request.argument)
             elif not self._raft.is_leader:
                 raise errors.not_leader()
             elif handler is None:
@@ -94,5 +121,5 @@ class PeerRequests:
             if response.ok:
                 future.set_result(response.value)
             else:
-                future.set_exception(EtcdError(errors.UNAVAILABLE, response.error))
+                future.set_exception(_RejectedError(errors.UNAVAILABLE, response.error))
         return False

@@ -2,7 +2,8 @@
 
 The checks are etcd's strict reconfiguration check (server/etcdserver/server.go), which keeps a cluster from losing
 its quorum: enough members must have started, and enough voters must have been connected for a while. A learner can be
-promoted once it holds 90% of the leader's log. A leader that is being removed transfers leadership first.
+promoted once it holds 90% of the leader's log, and the same data (argosy.etcd.consensus.data_check). A leader that is
+being removed transfers leadership first.
 """
 
 from __future__ import annotations
@@ -47,6 +48,8 @@ class ReconfigurationCallbacks:
     """Transfers leadership to another member."""
     schedule_tick: Callable[[], None]
     """Schedules a Raft tick."""
+    require_same_data: Callable[[str], Awaitable[None]]
+    """Raises EtcdError unless the learner with this key holds the voters' data."""
 
 
 class Reconfiguration:
@@ -72,6 +75,7 @@ class Reconfiguration:
         self._older = callbacks.outdated_peers
         self._hand_over = callbacks.transfer_leadership
         self._kick = callbacks.schedule_tick
+        self._require_same_data = callbacks.require_same_data
         self._one = asyncio.Lock()
         self._linked: dict[str, float] = {}
         """The time at which each connected peer's link came up."""
@@ -101,6 +105,9 @@ class Reconfiguration:
 
     async def _lead(self, change: MemberChange, deadline: float) -> int:
         async with self._one:
+            if change.kind == MEMBER_PROMOTE and self._raft.is_leader:
+                self._check(change)
+                await self._require_same_data(self._membership.table.get(change.id).key)
             while True:
                 if not self._raft.is_leader:
                     raise _NotLeader

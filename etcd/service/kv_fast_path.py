@@ -120,7 +120,8 @@ class KvFastPath:
 
         def answer_now(is_current: bool) -> None:
             self._is_busy = bool(self._reads)
-            if is_current and not self._store.state_machine.users.enabled:
+            machine = self._store.state_machine
+            if is_current and not machine.users.enabled and not machine.alarms:
                 self._count(1, size)
                 self._respond([(request, responder)], begun_s)
             else:
@@ -145,6 +146,7 @@ class KvFastPath:
         self._request_bytes = 0
         try:
             await self._store.read_barrier()
+            self._store.state_machine.require_not_corrupt()
             if self._store.state_machine.users.enabled:
                 raise errors.user_name_empty()  # authentication was enabled in the meantime
         except EtcdError as error:

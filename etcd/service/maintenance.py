@@ -9,6 +9,7 @@ from argosy.etcd.service.access import AccessControl
 from argosy.etcd.service.store import ETCD_VERSION, EtcdBackend, alarm_name, parse_request, to_rpc_error
 from argosy.etcd.snapshot_file.buckets import MemberRecord
 from argosy.etcd.snapshot_file.save import stream_snapshot
+from argosy.etcd.state import hashing
 from argosy.etcd.state.machine import CommandKind, encode_alarm_response
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, RpcError
@@ -58,6 +59,7 @@ class MaintenanceService:
             errors=errors + store.status_errors(),
             isLearner=store.is_learner(),
             dbSizeQuota=store.limits.quota_bytes,
+            key_count=len(store.state_machine.history.current),
         )
         return store.state_machine.encode_header() + response.SerializeToString()
 
@@ -96,10 +98,9 @@ class MaintenanceService:
         response.
         """
         parse_request(pb.HashRequest, data)
-        return (
-            self._store.state_machine.encode_header()
-            + pb.HashResponse(hash=self._store.state_machine.hash_kv(0)).SerializeToString()
-        )
+        machine = self._store.state_machine
+        header = machine.encode_header()
+        return header + pb.HashResponse(hash=await hashing.finish(machine.start_hash_kv(0))).SerializeToString()
 
     async def hash_kv(self, data: bytes, call: Call) -> bytes:
         """Serve etcd's HashKV RPC: return a checksum of the key-value store at a given revision, as a serialized
@@ -108,15 +109,16 @@ class MaintenanceService:
         request = parse_request(pb.HashKVRequest, data)
         machine = self._store.state_machine
         try:
-            checksum = machine.hash_kv(request.revision)
+            running = machine.start_hash_kv(request.revision)
         except EtcdError as error:
             raise to_rpc_error(error) from None
         response = pb.HashKVResponse(
-            hash=checksum,
             compact_revision=machine.history.compacted_revision,
             hash_revision=request.revision if request.revision > 0 else machine.history.revision,
         )
-        return machine.encode_header() + response.SerializeToString()
+        header = machine.encode_header()
+        response.hash = await hashing.finish(running)
+        return header + response.SerializeToString()
 
     async def move_leader(self, data: bytes, call: Call) -> bytes:
         """Serve etcd's MoveLeader RPC: transfer Raft leadership to another member, and return the serialized

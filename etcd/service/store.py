@@ -190,11 +190,6 @@ def parse_request_with(reader: Callable[[bytes], R], data: bytes, what: str) -> 
         raise to_rpc_error(errors.malformed_request(what)) from None
 
 
-def has_alarm(store: EtcdBackend, wanted: pb.AlarmType) -> bool:
-    """Return whether any etcd member has an active alarm of this type, such as NOSPACE."""
-    return any(kind == wanted for _, kind in store.state_machine.alarms)
-
-
 def alarm_name(kind: int) -> str:
     """Return the name of an alarm type, or "UNKNOWN" for a stored type that this release does not know."""
     return pb.AlarmType.Name(kind) if kind in pb.AlarmType.values() else "UNKNOWN"

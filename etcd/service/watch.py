@@ -29,6 +29,9 @@ class WatchService:
         """Serve one etcd Watch stream: handle the client's requests in the background, and yield the serialized
         responses.
         """
+        machine = self._store.state_machine
+        if machine.is_corrupt:
+            raise to_rpc_error(errors.corrupt_cluster())
         stream = self._store.watch_hub.open_stream()
         reader = asyncio.get_running_loop().create_task(self._read(requests, stream, call))
         try:
@@ -36,8 +39,8 @@ class WatchService:
                 yield message
             if reader.done() and not reader.cancelled() and reader.exception() is not None:
                 await reader
-            # Streams close only when the member stops. An error makes clients reconnect; a clean end would be final.
-            raise to_rpc_error(errors.server_stopped())
+            # A member closes streams when it stops, and an error makes clients reconnect. A clean end would be final.
+            raise to_rpc_error(errors.corrupt_cluster() if machine.is_corrupt else errors.server_stopped())
         finally:
             reader.cancel()
             stream.close()

@@ -12,6 +12,7 @@ from google.protobuf.message import DecodeError
 from argosy.etcd.snapshot_file import auth_buckets, buckets
 from argosy.etcd.snapshot_file.bolt_reader import BoltReader, InvalidBoltFileError
 from argosy.etcd.state.key_version import KeyVersion
+from argosy.etcd.state.machine import DIVERGENCE_ALARM
 from argosy.host import File
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import stored_pb2
@@ -129,10 +130,12 @@ class SnapshotFileContents:
     def _find_alarms(self) -> list[tuple[int, int]]:
         """Return the snapshot file's alarms as (member ID, alarm type) pairs.
 
-        NOSPACE alarms are left out, because the machine that restores the file may have enough space.
+        NOSPACE alarms are left out, because the machine that restores the file may have enough space. So is the alarm
+        for members that differ, because all restored members get this copy.
         """
         found = [pb.AlarmMember.FromString(key) for key, _ in self._bolt.iter_bucket(buckets.ALARM_BUCKET)]
-        return [(alarm.memberID, int(alarm.alarm)) for alarm in found if alarm.alarm != pb.NOSPACE]
+        alarms = [(alarm.memberID, int(alarm.alarm)) for alarm in found if alarm.alarm != pb.NOSPACE]
+        return [alarm for alarm in alarms if alarm != DIVERGENCE_ALARM]
 
 
 def _check_digest(file: File, size_bytes: int) -> None:

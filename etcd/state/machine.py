@@ -9,15 +9,14 @@ are not part of the replicated state.
 from __future__ import annotations
 
 import enum
-import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Protocol, TypeVar, cast
 
 from google.protobuf.message import DecodeError, Message
 
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
-from argosy.etcd.state import protobuf
+from argosy.etcd.state import hashing, protobuf
 from argosy.etcd.state import range as ranges
 from argosy.etcd.state.changes import DEFAULT_RECENT_BYTES
 from argosy.etcd.state.compaction import check_compaction
@@ -82,6 +81,8 @@ _WITHOUT_USER = (
     CommandKind.MEMBER,
 )
 """The kinds that need no AS_USER wrapper, because they name their own user or members propose them."""
+DIVERGENCE_ALARM = (0, int(pb.CORRUPT))
+"""The alarm for members that hold different data. As in etcd, member ID 0 means that no member is blamed."""
 
 
 A_contra = TypeVar("A_contra", contravariant=True)
@@ -167,6 +168,16 @@ class StateMachine:
             b"\x08" + protobuf.encode_varint(cluster_id) + b"\x10" + protobuf.encode_varint(member_id) + b"\x18"
         )
 
+    @property
+    def is_corrupt(self) -> bool:
+        """Whether a CORRUPT alarm is active, under which reads and writes are rejected."""
+        return bool(self.alarms) and any(kind == pb.CORRUPT for _, kind in self.alarms)
+
+    def require_not_corrupt(self) -> None:
+        """Raise EtcdError if a CORRUPT alarm is active."""
+        if self.is_corrupt:
+            raise errors.corrupt_cluster()
+
     def encode_header(self, revision: int | None = None) -> bytes:
         """Return the encoded `header` field with which every response starts, for `revision` or else the current
         revision.
@@ -234,18 +245,19 @@ class StateMachine:
         else:
             users.require_root(name)
 
-    def hash_kv(self, revision: int) -> int:
-        """Return a CRC-32 of the key versions between the compacted revision and `revision`, for etcd's HashKV RPC.
+    def start_hash_kv(self, revision: int) -> Iterator[int]:
+        """Return the running hash of the key versions up to `revision`, or the current one for 0, for HashKV.
 
-        A `revision` of 0 means the current one. Raises EtcdError if `revision` is compacted or in the future.
+        Later writes do not affect it. Raises EtcdError if `revision` is compacted or in the future.
         """
-        ranges.check_revision(self.history, revision, self.history.revision)
-        until = revision if revision > 0 else self.history.revision
-        checksum = zlib.crc32(b"%d" % self.history.compacted_revision)
-        for version in self.history.capture().versions():
-            item = KeyVersion.decode(version)
-            if item.mod_revision <= until and (item.version or item.mod_revision > self.history.compacted_revision):
-                checksum = zlib.crc32(version, checksum)
+        history = self.history
+        ranges.check_revision(history, revision, history.revision)
+        until = revision if revision > 0 else history.revision
+        return hashing.hash_history(history.capture(), history.compacted_revision, until)
+
+    def hash_kv(self, revision: int) -> int:
+        """Return the result of `start_hash_kv` at once. This blocks for as long as hashing takes."""
+        *_, checksum = self.start_hash_kv(revision)
         return checksum
 
     def _put(self, data: bytes) -> bytes:

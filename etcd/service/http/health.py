@@ -14,7 +14,7 @@ from urllib.parse import parse_qs
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.http.port_mux import HttpResponse
-from argosy.etcd.service.store import EtcdBackend, alarm_name, has_alarm
+from argosy.etcd.service.store import EtcdBackend, alarm_name
 from argosy.pb import etcd_pb2 as pb
 
 _TEXT: Final = "text/plain; charset=utf-8"
@@ -34,8 +34,7 @@ async def _linearizable_read(store: EtcdBackend) -> None:
 
 
 async def _no_corruption(store: EtcdBackend) -> None:
-    if has_alarm(store, pb.CORRUPT):
-        raise errors.corrupt_cluster()
+    store.state_machine.require_not_corrupt()
 
 
 async def _no_learner(store: EtcdBackend) -> None:

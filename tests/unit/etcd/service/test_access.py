@@ -13,7 +13,7 @@ from argosy.pb import users_pb2
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
-from tests.unit.etcd.sim_cluster import NAMES, Cluster, get, put, start_cluster
+from tests.unit.etcd.sim_cluster import NAMES, Cluster, put, start_cluster
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 
 
@@ -55,7 +55,7 @@ async def test_lagging_member_rejects_writes_after_a_corrupt_alarm() -> None:
     assert not cluster.members[lagging].state_machine.alarms
     with pytest.raises(RpcError, match="corrupt cluster"):
         await put(client, NAMES.index(lagging), b"k")
-    assert await get(client, NAMES.index(leader), b"k") == []
+    assert b"k" not in cluster.members[leader].state_machine.history.current
     await set_alarm(lagging, "DEACTIVATE")
     await put(client, NAMES.index(lagging), b"k")
     await cluster.close()

@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 
+from argosy.etcd import errors
 from argosy.etcd.member import Member
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage.wal import WalFailed
@@ -58,26 +59,63 @@ async def test_full_disk_is_logged_once_while_the_alarm_cannot_be_committed(
     await cluster.close()
 
 
+def leave_little_room(cluster: Cluster, name: str) -> None:
+    cluster.disks[name].free_bytes = lambda path: 1000
+
+
+async def wait_for_alarms(member: Member, *, active: bool) -> None:
+    async with asyncio.timeout(30):
+        while bool(member.state_machine.alarms) != active:
+            await asyncio.sleep(0.01)
+
+
+@pytest.mark.parametrize("is_leader", [False, True])
 @scene(virtual_time)
-async def test_member_stopped_by_a_full_disk_clears_its_alarm_after_restart() -> None:
-    cluster = Cluster(1)
-    for name in NAMES:
-        cluster.boot(name)
-    await asyncio.wait_for(cluster.wait_for_convergence(), 60)
-    await asyncio.sleep(5)
-    victim = next(name for name in NAMES if name != cluster.leader())
-    cluster.disks[victim].full = True
-    while not cluster.tasks[victim].done():
+async def test_one_full_disk_of_three_takes_only_that_member_out(*, is_leader: bool) -> None:
+    cluster, client = await start_cluster()
+    victim = next(name for name in NAMES if (name == cluster.leader()) == is_leader)
+    other = next(name for name in NAMES if name != victim)
+    leave_little_room(cluster, victim)
+    for _ in range(100):
         await asyncio.sleep(0.1)
-    await asyncio.sleep(1)
-    assert cluster.members[cluster.leader()].state_machine.alarms
+        assert not cluster.members[other].state_machine.alarms
+    assert cluster.leader() != victim
+    assert cluster.members[victim].status_errors() == [errors.DISK_FULL_STATUS]
+    cluster.disks[victim].full = True
+    await put(client, NAMES.index(other), b"k")
+    await asyncio.wait([cluster.tasks[victim]], timeout=30)
     with pytest.raises(WalFailed):
         await cluster.kill(victim)
+    await put(client, NAMES.index(other), b"k", b"2")
     cluster.disks[victim].full = False
+    del cluster.disks[victim].free_bytes
     cluster.boot(victim)
-    async with asyncio.timeout(30):
-        while any(member.state_machine.alarms for member in cluster.members.values()):
-            await asyncio.sleep(0.1)
+    await asyncio.wait_for(cluster.wait_for_convergence(), 60)
+    assert await get(client, NAMES.index(victim), b"k") == [b"2"]
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_full_disk_of_a_single_member_raises_the_alarm() -> None:
+    cluster = ReconfigurableCluster(1)
+    await cluster.wait_for_agreement(1)
+    leave_little_room(cluster, "m1")
+    await wait_for_alarms(cluster.members["m1"], active=True)
+    await cluster.close()
+
+
+@pytest.mark.parametrize("is_full_member_up", [False, True])
+@scene(virtual_time)
+async def test_alarm_lasts_only_while_the_quorum_needs_the_full_member(*, is_full_member_up: bool) -> None:
+    cluster, client = await start_cluster()
+    await cluster.kill("m3")
+    leave_little_room(cluster, "m2")
+    await wait_for_alarms(cluster.members["m1"], active=True)
+    if not is_full_member_up:
+        await cluster.kill("m2")
+    cluster.boot("m3")
+    await wait_for_alarms(cluster.members["m1"], active=False)
+    await put(client, 0, b"k")
     await cluster.close()
 
 
@@ -97,12 +135,8 @@ async def test_member_clears_an_alarm_that_is_committed_only_after_its_restart()
     cluster.disks[victim].full = False
     cluster.disk_s = lambda: 0.5
     cluster.boot(victim)
-    async with asyncio.timeout(30):
-        while not leader.state_machine.alarms:
-            await asyncio.sleep(0.01)
-    async with asyncio.timeout(30):
-        while leader.state_machine.alarms:
-            await asyncio.sleep(0.1)
+    await wait_for_alarms(leader, active=True)
+    await wait_for_alarms(leader, active=False)
     await cluster.close()
 
 

@@ -11,7 +11,7 @@ from argosy.etcd.config import Config
 from argosy.etcd.snapshot_file import auth_buckets, buckets
 from argosy.etcd.snapshot_file.contents import BadSnapshotFile
 from argosy.etcd.snapshot_file.restore import restore_data_dir
-from argosy.etcd.state.machine import CommandKind, StateMachine
+from argosy.etcd.state.machine import DIVERGENCE_ALARM, CommandKind, StateMachine
 from argosy.etcd.storage import snapshot
 from argosy.pb import etcd_pb2 as pb
 from argosy.simulation.core.disk import SimDisk
@@ -95,6 +95,7 @@ def test_restore_drops_nospace_alarms_and_keeps_corrupt_alarms() -> None:
     for kind in (pb.NOSPACE, pb.CORRUPT):
         request = pb.AlarmRequest(action=pb.AlarmRequest.ACTIVATE, memberID=9, alarm=kind)
         machine.apply(CommandKind.ALARM, request.SerializeToString())
+    machine.alarms[DIVERGENCE_ALARM] = None  # a restore chooses one copy, so this one is dropped too
     snapshot_files.save(disk, "/f", machine)
     assert list(restore_machine(disk).alarms) == [(9, pb.CORRUPT)]
 
