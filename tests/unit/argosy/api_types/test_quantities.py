@@ -22,6 +22,14 @@ def test_only_quantity_fields_are_compared_by_value() -> None:
     assert not equal_by_value({"env": [{"value": "1k"}]}, {"env": [{"value": "1000"}]}, "core.Container")
 
 
+@pytest.mark.parametrize("size", ["1Gi", "1073741824"])
+def test_an_appended_or_removed_list_item_is_a_difference(size: str) -> None:
+    longer = template(size)
+    longer["spec"]["containers"].append({"name": "sidecar"})
+    assert not equal_by_value(longer, template("1Gi"), "core.PodTemplateSpec")
+    assert not equal_by_value(template("1Gi"), longer, "core.PodTemplateSpec")
+
+
 @pytest.mark.parametrize("size", ["1Gi", "1073741824", "1073741824000m"])
 def test_a_deployment_stays_on_the_replica_set_that_it_last_rolled_out(size: str) -> None:
     sets = [

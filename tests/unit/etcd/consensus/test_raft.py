@@ -130,6 +130,15 @@ async def test_vote_needs_an_up_to_date_log(*, index: int, term: int, is_granted
     assert await member.receive("c", RequestVote(4, index, term)) == ([ResponseVote(4)] if is_granted else [])
 
 
+@pytest.mark.parametrize(("index", "term", "is_granted"), [(9, 1, False), (3, 2, False), (4, 2, True), (2, 3, True)])
+@scene(virtual_time)
+async def test_pre_vote_needs_an_up_to_date_log(*, index: int, term: int, is_granted: bool) -> None:
+    member = await follower()
+    member.raft.on_disconnected("b")
+    sent = await member.receive("c", messages.RequestPreVote(4, index, term, 7))
+    assert sent == ([messages.ResponsePreVote(7)] if is_granted else [])
+
+
 @scene(virtual_time)
 async def test_election_needs_a_majority() -> None:
     member = await candidate("abcd")

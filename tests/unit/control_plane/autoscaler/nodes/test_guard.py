@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from argosy.control_plane.autoscaler.nodes.down.drain import SAFE_TO_EVICT_ANNOTATION
 from argosy.control_plane.autoscaler.nodes.externalgrpc import messages, service
 from argosy.control_plane.autoscaler.nodes.guard import ClusterReader, DeletionGuard
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
@@ -70,8 +71,11 @@ async def test_a_failed_machine_does_not_take_the_busy_nodes_of_its_group_along(
     assert "it runs pod default/web-0" in cluster.events("NodeGroupUnhealthy")[0]
 
 
+@pytest.mark.parametrize("safe_to_evict", ["true", "false", "on-completion"])
 @scene(run)
-async def test_an_external_autoscaler_can_delete_only_a_drained_node(cluster: NodesWorld) -> None:
+async def test_an_external_autoscaler_can_delete_only_a_drained_node(
+    cluster: NodesWorld, *, safe_to_evict: str
+) -> None:
     provider = HollowProvider(cluster.machines, [group("small")], start_s=1)
     guard = DeletionGuard(
         provider, ClusterReader.from_client(cluster.world.client), SETTINGS, cluster.world.host.clock
@@ -80,7 +84,7 @@ async def test_an_external_autoscaler_can_delete_only_a_drained_node(cluster: No
     request = pb.DeleteNodes(id="small", nodes=[pb.Node(name="small-1")]).SerializeToString()
     await provider.increase_size("small", 1)
     await cluster.settle(2)
-    cluster.add_pods(1, nodeName="small-1")
+    cluster.add_pods(1, nodeName="small-1", annotations={SAFE_TO_EVICT_ANNOTATION: safe_to_evict})
     with pytest.raises(RpcError, match="has not been drained"):
         await delete(request, Call(""))
     cluster.remove_pods()
