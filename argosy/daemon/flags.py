@@ -7,7 +7,7 @@ that it is in seconds also takes a duration such as `1m30s`.
 
 A flag lists the flags that it `needs`, and the process does not start without them: an incomplete set of TLS files
 must never result in plain text. Every process also accepts `--fault-controls` (argosy.daemon.fault_controls), and
-`--emulated-version` and `--feature-gates` (argosy.versions).
+`--emulated-version`, `--feature-gates` and `--created-by` (argosy.versions).
 """
 
 from __future__ import annotations
@@ -157,11 +157,13 @@ def parse(config: type[ConfigT], program: str, description: str, arguments: Sequ
     )
     arg_parser.add_argument("--emulated-version", default="", help="Kubernetes version to emulate")
     arg_parser.add_argument("--feature-gates", default="", help="NAME=true|false,…")
+    arg_parser.add_argument("--created-by", default=versions.RELEASE, help="Argosy release that created the cluster")
     given = sys.argv[1:] if arguments is None else arguments
     values = vars(arg_parser.parse_args([normalize_bool_flag(config, argument) for argument in given]))
     controls = str(values.pop("fault_controls"))
     version = values.pop("emulated_version")
     gates = values.pop("feature_gates")
+    created_by = values.pop("created_by")
     result = config(**values)
     if problem := missing_flag_error(result):
         arg_parser.error(problem)
@@ -171,7 +173,7 @@ def parse(config: type[ConfigT], program: str, description: str, arguments: Sequ
         except (OSError, ValueError) as error:
             arg_parser.error(f"{FAULT_CONTROLS_FLAG}: {error}")
         try:
-            versions.activate(versions.FeatureSet(version, [gates]))
+            versions.activate(versions.FeatureSet(version, [gates], created_by))
         except ValueError as error:
             arg_parser.error(str(error))
     return result

@@ -90,6 +90,7 @@ class Settings(Struct, kw_only=True):
     nodes: int = NODES
     kubernetes_version: str = versions.DEFAULT_VERSION
     feature_gates: tuple[str, ...] = ()
+    created_by: str = versions.RELEASE
     ignored: list[str] = []
     faults: list[str] = []
     """The faults to inject, or none for all."""

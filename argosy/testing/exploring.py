@@ -110,6 +110,7 @@ class Exploring:
             ],
             kubernetes_version=cluster.kubernetes_version,
             feature_gates=cluster.feature_gates,
+            created_by=cluster.created_by,
             ignored=self._config.getoption("argosy_explore_ignore") or [],
             patience_s=self._patience_s,
             budget_s=self._budget_s,

@@ -1,7 +1,8 @@
 """The Kubernetes version that this process emulates, and its feature gates (KEP-4330).
 
 Like upstream's `DefaultFeatureGate`, they are set once when a process starts. Code calls `is_enabled` with a name
-from `argosy.versions.table` and never compares versions. It must not do so at import, which precedes the flags.
+from `argosy.versions.table` or `argosy.versions.releases`, and never compares versions. It must not do so at import,
+which precedes the flags.
 """
 
 from __future__ import annotations
@@ -14,10 +15,12 @@ from argosy.versions.feature_set import (
     parse_gates,
     parse_version,
 )
+from argosy.versions.releases import RELEASE
 from argosy.versions.table import VERSIONS
 
 __all__ = (
     "DEFAULT_VERSION",
+    "RELEASE",
     "VERSIONS",
     "FeatureSet",
     "activate",
@@ -44,5 +47,5 @@ def current() -> FeatureSet:
 
 
 def is_enabled(name: str) -> bool:
-    """Return whether an entry of the table's `GATES` or `CHANGES` is on in this process."""
+    """Return whether an entry of `GATES`, `CHANGES` or `RELEASE_CHANGES` is on in this process."""
     return _current.enabled[name]

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from argosy.base import booleans
+from argosy.versions.releases import RELEASE, RELEASE_CHANGES, changes_after
 from argosy.versions.table import CHANGES, FIELDS, FIXED_GATES, GATES, RESOURCES, VERSIONS
 
 DEFAULT_VERSION: Final = VERSIONS[-1]
@@ -15,23 +16,31 @@ DEFAULT_VERSION: Final = VERSIONS[-1]
 class FeatureSet:
     """A Kubernetes version with the state of its feature gates. It does not change once it is built."""
 
-    def __init__(self, version: str = "", gates: Iterable[str] = ()) -> None:
-        """Resolve a version and NAME=BOOL settings. Raises ValueError that names what is not supported."""
+    def __init__(self, version: str = "", gates: Iterable[str] = (), created_by: str = RELEASE) -> None:
+        """Resolve a version and NAME=BOOL settings for a cluster that the Argosy release `created_by` created.
+
+        Raises ValueError that names what is not supported.
+        """
         self.version = parse_version(version) if version else DEFAULT_VERSION
         self.major, self.minor = self.version.split(".")
         self.git_version = f"v{self.version}.0"
+        self.created_by = created_by
+        later_releases = changes_after(created_by)
+        kept = dict(gate for change in later_releases.values() for gate in change.earlier_gates)
         settings = parse_gates(gates)
-        if problems := [why for name, is_on in settings.items() if (why := gate_problem(name, is_on, self.version))]:
+        checked = {name: is_on for name, is_on in settings.items() if name not in kept}
+        if problems := [why for name, is_on in checked.items() if (why := gate_problem(name, is_on, self.version))]:
             raise ValueError("; ".join(problems))
         self.switches = tuple(
             f"{name}={str(is_on).lower()}"
             for name, is_on in sorted(settings.items())
-            if is_on != _is_on_by_default(name, self.version)
+            if is_on != kept.get(name, _is_on_by_default(name, self.version))
         )
-        """The settings that differ from the version's defaults, sorted."""
+        """The settings that differ from the defaults of the version and the creating release, sorted."""
         later_changes = _added_after(CHANGES, self.version)
         self.enabled = {name: name not in later_changes for name in CHANGES}
-        self.enabled |= {name: self._resolve(name, settings) for name in GATES}
+        self.enabled |= {name: name not in later_releases for name in RELEASE_CHANGES}
+        self.enabled |= {name: self._resolve(name, kept | settings) for name in GATES}
         self.unserved_resources = _added_after(RESOURCES, self.version)
         """The built-in resources that this version lacks, as PLURAL.GROUP."""
         self.unknown_fields = _added_after(FIELDS, self.version)

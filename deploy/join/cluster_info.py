@@ -18,6 +18,7 @@ from argosy.deploy.join.tokens import BOOTSTRAP_GROUP
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import SERVICE_CIDR
 from argosy.objects.types import JsonObject
+from argosy.versions import releases
 
 NAMESPACE: Final = "kube-public"
 CONFIG_MAP_NAME: Final = "cluster-info"
@@ -55,6 +56,7 @@ class ClusterInfo:
     cni: str = "auto"
     kubernetes_version: str = versions.DEFAULT_VERSION
     feature_gates: tuple[str, ...] = ()
+    created_by: str = versions.RELEASE
 
 
 def build_config_map(info: ClusterInfo) -> JsonObject:
@@ -85,6 +87,7 @@ def build_config_map(info: ClusterInfo) -> JsonObject:
             "cni": info.cni,
             "kubernetes-version": info.kubernetes_version,
             "feature-gates": ",".join(info.feature_gates),
+            "created-by": info.created_by,
         },
     }
 
@@ -96,7 +99,11 @@ def parse_config_map(obj: JsonObject) -> ClusterInfo:
     data: dict[str, str] = obj.get("data") or {}
     try:
         cluster: dict[str, Any] = json.loads(data["kubeconfig"])["clusters"][0]["cluster"]
-        features = versions.FeatureSet(data.get("kubernetes-version", ""), [data.get("feature-gates", "")])
+        features = versions.FeatureSet(
+            data.get("kubernetes-version") or releases.UNRECORDED_VERSION,
+            [data.get("feature-gates", "")],
+            data.get("created-by") or releases.infer_release(has_version_or_gates="kubernetes-version" in data),
+        )
         return ClusterInfo(
             base64.b64decode(cluster["certificate-authority-data"], validate=True).decode(),
             str(cluster["server"]),
@@ -108,6 +115,7 @@ def parse_config_map(obj: JsonObject) -> ClusterInfo:
             cni=data.get("cni", "auto"),
             kubernetes_version=features.version,
             feature_gates=features.switches,
+            created_by=features.created_by,
         )
     except (KeyError, IndexError, TypeError, ValueError, binascii.Error) as error:
         raise ClusterInfoError(

@@ -299,6 +299,7 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
         cni=config.cni,
         kubernetes_version=config.kubernetes_version,
         feature_gates=config.feature_gates,
+        created_by=config.created_by,
     )
     await retry_until_done(partial(_publish, api, info), "cannot publish the ConfigMap cluster-info", timeout_s)
 

@@ -33,6 +33,7 @@ from argosy.deploy.spec.layout import (
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.files import atomic_file
+from argosy.versions import releases
 
 LOOPBACK: Final = "127.0.0.1"
 YEAR_S: Final = 365 * 86400.0
@@ -260,20 +261,28 @@ class ClusterConfig:
     """Further flags by process kind (`apiserver`, `controllers`, …) or by one process's name (`etcd-1`)."""
     kubernetes_version: str = versions.DEFAULT_VERSION
     feature_gates: tuple[str, ...] = ()
-    """The gates that differ from that version's defaults, as sorted NAME=true or NAME=false."""
+    """The gates that differ from the defaults of that version and of `created_by`, as sorted NAME=BOOL."""
+    created_by: str = versions.RELEASE
+    """The Argosy release that created the cluster, whose behavior it keeps (`argosy.versions.releases`)."""
 
     @property
     def features(self) -> versions.FeatureSet:
         """The cluster's Kubernetes version with the state of its feature gates."""
-        return versions.FeatureSet(self.kubernetes_version, self.feature_gates)
+        return versions.FeatureSet(self.kubernetes_version, self.feature_gates, self.created_by)
+
+    def with_gates(self, gates: Iterable[str]) -> ClusterConfig:
+        """Return a copy with these NAME=BOOL settings. Other gates keep their values. Raises ValueError."""
+        features = versions.FeatureSet(self.kubernetes_version, (*self.feature_gates, *gates), self.created_by)
+        return replace(self, feature_gates=features.switches)
 
     @property
     def feature_flags(self) -> tuple[str, ...]:
-        """The flags that pass the version and the gates to a component. The defaults need none."""
+        """The flags that pass the version, gates and creating release to a component. The defaults need none."""
         is_emulated = self.kubernetes_version != versions.DEFAULT_VERSION
         return (
             *(("--emulated-version", self.kubernetes_version) if is_emulated else ()),
             *(("--feature-gates", ",".join(self.feature_gates)) if self.feature_gates else ()),
+            *(("--created-by", self.created_by) if self.created_by != versions.RELEASE else ()),
         )
 
     @property
@@ -395,8 +404,45 @@ class ClusterConfig:
 
 
 def save_config(config: ClusterConfig, layout: Layout) -> None:
-    """Write the configuration atomically."""
+    """Write the configuration atomically.
+
+    A file from before format 9 keeps its format until `migrate_config`, because processes of its release may still
+    run, and would reject the new fields when they read it again.
+    """
     create_state_dir(layout)
+    written = encode_for_earlier_releases(config) if _has_earlier_format(layout) else encode_config(config)
+    atomic_file.write(layout.config_file, written, 0o644)
+
+
+def migrate_config(layout: Layout) -> None:
+    """Rewrite a file from before format 9. The cluster must be stopped. Raises ConfigError or OSError."""
+    if _has_earlier_format(layout):
+        atomic_file.write(layout.config_file, encode_config(require_config(layout)), 0o644)
+
+
+def _has_earlier_format(layout: Layout) -> bool:
+    try:
+        with open(layout.config_file, "rb") as file:
+            return "created_by" not in json.load(file)
+    except (OSError, ValueError, TypeError):
+        return False
+
+
+def encode_for_earlier_releases(config: ClusterConfig) -> bytes:
+    """Encode a configuration as releases before format 9 did, unless that would lose one of its settings."""
+    written = json.loads(encode_config(config))
+    del written["created_by"]
+    if config.kubernetes_version == releases.UNRECORDED_VERSION:
+        del written["kubernetes_version"]
+    if not config.feature_gates:
+        del written["feature_gates"]
+    if _infer_release(written) != config.created_by:
+        return encode_config(config)
+    return json.dumps(written, indent=1).encode()
+
+
+def encode_config(config: ClusterConfig) -> bytes:
+    """Encode a configuration in the current format, which always has the version, gates and creating release."""
     written = asdict(config)
     later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
     for name, usual in (
@@ -407,8 +453,6 @@ def save_config(config: ClusterConfig, layout: Layout) -> None:
         ("load_balancer", True),
         ("endpoint", None),
         ("store_peers", ()),
-        ("kubernetes_version", versions.DEFAULT_VERSION),
-        ("feature_gates", ()),
     ):
         if written[name] == usual:
             del written[name]  # omitting defaults lets older releases read the file
@@ -417,7 +461,7 @@ def save_config(config: ClusterConfig, layout: Layout) -> None:
             del mount["propagation"]
     if not config.kubelet:
         del written["kubelet"]
-    atomic_file.write(layout.config_file, json.dumps(written, indent=1).encode(), 0o644)
+    return json.dumps(written, indent=1).encode()
 
 
 def load_config(layout: Layout) -> ClusterConfig | None:
@@ -427,7 +471,7 @@ def load_config(layout: Layout) -> ClusterConfig | None:
             raise ConfigError(
                 f"the restore of cluster {layout.name!r} was interrupted; "
                 f"run `argosy restore {marker.file}{cluster_name_flag(layout.name)}` again to finish it, "
-                f"or `argosy down{cluster_name_flag(layout.name)}` to remove the cluster"
+                f"with the same flags, or `argosy down{cluster_name_flag(layout.name)}` to remove the cluster"
             )
         with open(layout.config_file, "rb") as file:
             return parse_config(file.read())
@@ -441,15 +485,27 @@ def load_config(layout: Layout) -> ClusterConfig | None:
         ) from None
 
 
-def parse_config(written: bytes) -> ClusterConfig:
-    """Decode a saved configuration. Raises ValueError, TypeError or KeyError if it is malformed."""
+def parse_config(written: bytes, written_by: str = "") -> ClusterConfig:
+    """Decode a saved configuration of any format. Raises ValueError, TypeError or KeyError if it is malformed.
+
+    `written_by` is the release that wrote it, if that is known, as it is for a backup.
+    """
     read: dict[str, Any] = json.loads(written)
     read["nodes"] = tuple(_node(node) for node in read["nodes"])
     read["node_groups"] = tuple(NodeGroupConfig(**_with_tuples(group)) for group in read.get("node_groups", ()))
     read["store_members"] = tuple(EtcdMemberConfig(**_with_tuples(item)) for item in read.get("store_members", ()))
     read["port_mappings"] = tuple(PortMapping(**item) for item in read.get("port_mappings", ()))
     read["endpoint"] = ControlPlaneEndpoint(**read["endpoint"]) if read.get("endpoint") else None
+    if "created_by" not in read:
+        read["created_by"] = _infer_release(read, written_by)
+    releases.parse_release(read["created_by"])
+    read.setdefault("kubernetes_version", releases.UNRECORDED_VERSION)
     return ClusterConfig(**_with_tuples(read))
+
+
+def _infer_release(read: dict[str, Any], written_by: str = "") -> str:
+    has_version_or_gates = "kubernetes_version" in read or "feature_gates" in read
+    return releases.infer_release(has_version_or_gates=has_version_or_gates, written_by=written_by)
 
 
 def require_config(layout: Layout) -> ClusterConfig:

@@ -16,6 +16,14 @@ PLANES = tuple(sorted(Path(__file__).parent.glob("planes-*.tar.xz")))
 """State directories of a cluster with several control planes."""
 BACKUPS = tuple(sorted(Path(__file__).parent.glob("backup-*.tar.xz")))
 """Compressed files of `argosy backup`, one for each of its formats."""
+EXTERNAL_ETCD_BACKUP = Path(__file__).with_name("external-etcd-2.tar.xz")
+"""A backup whose `store.db` is empty, with a snapshot of the external etcd that holds its objects."""
+
+
+def read_config(name: str) -> bytes:
+    """Return the `cluster.json` in the archive `NAME.tar.xz`."""
+    with tarfile.open(Path(__file__).with_name(f"{name}.tar.xz")) as tar:
+        return tar.extractfile(next(item for item in tar if item.name.endswith("cluster.json"))).read()
 
 
 def extract_archive(archive: Path, directory: Path) -> None:

@@ -15,6 +15,7 @@ from argosy.cli.cluster_config import (
     scheduler_file,
     version_flags,
 )
+from argosy.versions import releases
 
 if TYPE_CHECKING:
     from argosy.cli.cluster_config.up_options import UpOptions
@@ -35,7 +36,7 @@ def apply_to_existing(
 
     _check_counts(existing, options, file_settings)
     _check_immutable_flags(existing, options)
-    version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
+    switched = version_flags.apply_at_start(existing, options.kubernetes_version, options.feature_gates)
     _check_disks(existing, options)
     _check_audit(layout, options)
     scheduler_file.check_unchanged(options.scheduler_config, layout, existing)
@@ -63,7 +64,9 @@ def apply_to_existing(
         result = replace(result, registries=tuple(options.registry))
     if options.manifests:
         result = replace(result, manifests=flag_values.resolve_manifest_paths(options.manifests))
-    return _with_nodes(result, options, file_settings)
+    result = replace(_with_nodes(result, options, file_settings), feature_gates=switched.feature_gates)
+    version_flags.print_other_machines_note(existing, result)
+    return result
 
 
 def _with_etcd(existing: ClusterConfig, layout: Layout, options: UpOptions) -> ClusterConfig:
@@ -260,15 +263,22 @@ def merge_file_options(options: UpOptions, file_settings: FileSettings) -> UpOpt
     return replace(options, **{key: value for key, value in file_settings.flag_values.items() if key in unset})
 
 
-def keep_default_version(existing: ClusterConfig, options: UpOptions) -> UpOptions:
-    """Return the options without the version and gates of a file or image, if an existing cluster has the defaults.
+def drop_unusable_file_settings(existing: ClusterConfig, options: UpOptions) -> UpOptions:
+    """Return the options without the version or gates of a file or image that cannot apply now, and print why.
 
-    Release 0.4.0 ignored those settings, and the command that created a cluster must still start it.
+    Release 0.4.0 ignored those settings, and the command that created a cluster must still start it. A later cluster
+    with its own version or gates keeps them in the options, where they cause an error.
     """
-    if existing.feature_flags:
+    has_defaults = (existing.kubernetes_version, existing.feature_gates) == (releases.UNRECORDED_VERSION, ())
+    if existing.features.enabled["VersionFromFiles"] and not has_defaults:
         return options
     try:
-        version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
+        version_flags.apply_to_existing(existing, options.kubernetes_version, None)
     except ValueError as error:
         print(f"Note: {error}")
-    return replace(options, kubernetes_version="", feature_gates=None)
+    try:
+        version_flags.apply_at_start(existing, "", options.feature_gates)
+    except ValueError as error:
+        print(f"Note: the file's feature gates are ignored: {error}")
+        options = replace(options, feature_gates=None)
+    return replace(options, kubernetes_version="")

@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy import versions
-from argosy.base.well_known import recreate_cluster_hint
-from argosy.cli.cluster_config import flag_values
+from argosy.base.well_known import cluster_name_flag, recreate_cluster_hint
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
@@ -32,14 +31,44 @@ def apply_to_new(config: ClusterConfig, version: str, gates: list[str] | None) -
     return replace(config, kubernetes_version=features.version, feature_gates=features.switches)
 
 
-def check_unchanged(existing: ClusterConfig, version: str, gates: list[str] | None) -> None:
-    """Raise ValueError if the flags request another version or other gates than an existing cluster has."""
-    features = versions.FeatureSet(version or existing.kubernetes_version, gates or ())
-    if features.version != existing.kubernetes_version:
+def apply_to_existing(existing: ClusterConfig, version: str, gates: list[str] | None) -> ClusterConfig:
+    """Return an existing cluster's configuration with these gates switched.
+
+    Raises ValueError for an unsupported gate or another version.
+    """
+    if version and (wanted := versions.parse_version(version)) != existing.kubernetes_version:
         raise ValueError(
             f"cluster {existing.name!r} already exists with --kubernetes-version {existing.kubernetes_version}, "
-            f"not {features.version}; {recreate_cluster_hint(existing.name)}"
+            f"not {wanted}; {recreate_cluster_hint(existing.name)}"
         )
-    flag_values.reject_conflicting_flags(
-        existing, ("--feature-gates", bool(gates), features.switches == existing.feature_gates)
-    )
+    return existing.with_gates(gates) if gates else existing
+
+
+def apply_at_start(existing: ClusterConfig, version: str, gates: list[str] | None) -> ClusterConfig:
+    """Do what `apply_to_existing` does, but also raise ValueError if gates would change while the cluster runs.
+
+    Processes read their gates once. So that the saved gates are always the ones in effect, even if the command is
+    killed, they change only while no process runs.
+    """
+    from argosy.deploy.lifecycle import cleanup, launch
+    from argosy.deploy.spec.layout import Layout
+
+    config, layout = apply_to_existing(existing, version, gates), Layout(existing.name)
+    if config != existing and (launch.is_running(layout) or cleanup.recorded_child_pids(layout)):
+        loss = ", which discards its data in memory," if existing.in_memory else ""
+        raise ValueError(
+            f"cluster {existing.name!r} is running with different --feature-gates; to change them, run "
+            f"`argosy stop{cluster_name_flag(existing.name)}`{loss} and then this command again"
+        )
+    return config
+
+
+def print_other_machines_note(existing: ClusterConfig, config: ClusterConfig) -> None:
+    """Say how the cluster's other machines get the gates, if these have changed and it can have other machines."""
+    is_server = config.has_control_plane and not config.is_on_lan and not config.api_only
+    if is_server and config.feature_gates != existing.feature_gates:
+        which = cluster_name_flag(config.name)
+        print(
+            f"Note: the cluster's other machines keep their feature gates. On each one, run `argosy stop{which}` and "
+            f"then `argosy start{which}` with the same --feature-gates."
+        )

@@ -7,6 +7,7 @@ from typing import Annotated
 
 import typer
 
+from argosy.cli.cluster_config.version_flags import FeatureGatesOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, program_name
 from argosy.cli.progress import Progress
 
@@ -22,10 +23,11 @@ def restore(
     etcd_servers: Annotated[
         str, typer.Option(help="Comma-separated URLs of the cluster's external etcd, if it has moved.")
     ] = "",
+    feature_gates: FeatureGatesOption = None,
 ) -> None:
     """Create a new cluster from a backup.
 
-    If the restore is interrupted, run it again.
+    If the restore is interrupted, run it again with the same flags.
     """
     import asyncio
 
@@ -46,13 +48,14 @@ def restore(
         Progress().step("the cluster's files are restored", to="restore the cluster's files"),
         restore.open_backup(file, layout) as backup,
     ):
-        ports = restore.restore_files(backup, layout, etcd_servers).port_mappings
+        ports = restore.restore_files(backup, layout, etcd_servers, feature_gates or ()).port_mappings
     if ports:
         print(f"Published ports (they may differ from the original's): -p {' -p '.join(map(str, ports))}.")
     begun = RealClock().now()
     try:
         with restore_marker.hold_restore_lock(layout):
-            up(UpOptions(name))
+            # An interrupted restore may have written the files with other gates.
+            up(UpOptions(name, feature_gates=feature_gates))
             config = launch.require_config(layout)
             if config.nodes:
                 with Progress().step("every node has reported its status", to="get every node's status"):

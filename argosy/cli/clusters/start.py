@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import typer
 
+from argosy.cli.cluster_config.version_flags import FeatureGatesOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption
 
 
@@ -12,7 +13,7 @@ def register(app: typer.Typer) -> None:
     app.command("start")(start)
 
 
-def start(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
+def start(name: NameOption = DEFAULT_NAME, wait: WaitOption = "", feature_gates: FeatureGatesOption = None) -> None:
     """Start a stopped cluster."""
     from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.cli.clusters.up import up
@@ -20,4 +21,4 @@ def start(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     from argosy.deploy.spec.layout import Layout
 
     launch.require_config(Layout(name))
-    up(UpOptions(name))
+    up(UpOptions(name, feature_gates=feature_gates))

@@ -24,7 +24,7 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
     Objects, volumes and images are kept. Pod faults are healed, and pods get up to 30 seconds to terminate.
     """
     from argosy.base.well_known import cluster_name_flag
-    from argosy.deploy.lifecycle import cleanup, launch, systemd
+    from argosy.deploy.lifecycle import launch, systemd
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
@@ -40,10 +40,7 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
             systemd.stop_unit(layout)
     with transitions.begin_change(layout, unfinished.COMMANDS_FINISHED_BY_UP):
         config = launch.require_config(layout)
-        if not launch.is_running(layout) and cleanup.recorded_child_pids(layout):
-            # The supervisor was killed, and its children live on. A new one adopts them and stops them in order.
-            transitions.start_supervisor(layout)
-        if launch.is_running(layout):
+        if transitions.prepare_stop(layout):
             with Progress().step(f"cluster {name!r} is stopped", to=f"stop cluster {name!r}"):
                 launch.stop_cluster(layout)
         elif not was_running:

@@ -85,7 +85,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
     layout, progress = Layout(options.name), Progress()
     known = cluster.load_config(layout)
     if known is not None and not has_version_flags:
-        options = changes.keep_default_version(known, options)
+        options = changes.drop_unusable_file_settings(known, options)
     restore_marker.clear_interrupted_restore(layout)
     if options.api_only or (known is not None and known.api_only):
         _up_api_only(layout, options, file_settings, known, objects)

@@ -165,8 +165,8 @@ def _resume_or_rejoin(
 ) -> bool:
     """Handle `argosy join` on a machine that is already a node of the token's cluster.
 
-    Finish an interrupted join, or reconnect the node if the control plane's address has changed. Return True if
-    either was done. Raises JoinError or DiscoveryError.
+    Finish an interrupted join, or restart the node if the control plane's address or feature gates have changed.
+    Return True if either was done. Raises JoinError or DiscoveryError.
     """
     import asyncio
     from pathlib import Path
@@ -174,6 +174,7 @@ def _resume_or_rejoin(
     from argosy.cli.startup import processes, resume
     from argosy.deploy.join import bootstrap, tokens
     from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.spec import cluster
     from argosy.wire.http import StreamHttpClient
 
@@ -186,17 +187,20 @@ def _resume_or_rejoin(
         return False
     info = asyncio.run(bootstrap.fetch_cluster_info(StreamHttpClient(), server, token))
     has_moved = info.grpc_servers != existing.api_servers
-    if not has_moved and not resume.has_unfinished_join(layout, ca_file, token):
+    config = replace(_with_cluster_features(existing, info), api_servers=info.grpc_servers)
+    is_changed = has_moved or config.feature_gates != existing.feature_gates
+    if not is_changed and not resume.has_unfinished_join(layout, ca_file, token):
         return False
     change.begin("join")
-    config = replace(existing, api_servers=info.grpc_servers)
-    if has_moved and launch.is_running(layout):
+    if is_changed and transitions.prepare_stop(layout):
         with progress.step(f"node {node} stops", to=f"stop node {node}"):
             launch.stop_cluster(layout)
     processes.start_processes(layout, config, progress)
     processes.wait_for_cluster(layout, config, progress)
-    if has_moved:
-        address = info.server.removeprefix("https://")
+    address = info.server.removeprefix("https://")
+    if config.feature_gates != existing.feature_gates:
+        print(f"Node {node!r} now has the feature gates of its cluster at {address}.")
+    elif has_moved:
         print(f"Node {node!r} now connects to its cluster at {address}; nothing else changed.")
     else:
         _print_joined(layout.name, node, progress)
@@ -241,13 +245,21 @@ def _request_identity(server: tuple[str, int], token: JoinToken, node: str, node
 def _member_config(local_config: ClusterConfig, cluster: ClusterInfo) -> ClusterConfig:
     """Return the node's config completed with the cluster-wide settings that the control plane reported."""
     return replace(
-        local_config,
+        _with_cluster_features(local_config, cluster),
         api_servers=cluster.grpc_servers,
         cluster_cidr=cluster.cluster_cidr,
         service_cidr=cluster.service_cidr,
         cluster_dns=cluster.cluster_dns,
         cluster_domain=cluster.cluster_domain,
         cni=cluster.cni,
+    )
+
+
+def _with_cluster_features(config: ClusterConfig, cluster: ClusterInfo) -> ClusterConfig:
+    """Return the node's config with the version, gates and creating release that the control plane reported."""
+    return replace(
+        config,
         kubernetes_version=cluster.kubernetes_version,
         feature_gates=cluster.feature_gates,
+        created_by=cluster.created_by,
     )

@@ -114,6 +114,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
     from argosy.cli.cluster_config import endpoint_flags, process_flags
     from argosy.cli.startup import processes, resume
     from argosy.deploy.lifecycle import cleanup, launch
+    from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.lifecycle.store import etcd_move
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import cluster, external_etcd
@@ -138,8 +139,9 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
     else:
         flag_values.reject_conflicting_flags(existing, ("--cni", bool(options.cni), options.cni == existing.cni))
         _check_same(existing, options)
+        config = version_flags.apply_to_existing(existing, options.kubernetes_version, options.feature_gates)
         config = replace(
-            etcd_move.apply_etcd_flags(layout, existing, options.etcd_servers, files),
+            etcd_move.apply_etcd_flags(layout, config, options.etcd_servers, files),
             flags=process_flags.merge_process_flags(
                 existing.flags, process_flags.parse_process_flags(options.flag or [])
             ),
@@ -156,7 +158,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
         preflight.check_firewall(config, is_ignored=options.ignore_firewall)
 
     def stop() -> None:
-        if existing is not None and launch.is_running(layout):
+        if existing is not None and transitions.prepare_stop(layout):
             with progress.step("the control plane stops for the change", to="stop the control plane"):
                 launch.stop_cluster(layout)
 
@@ -166,6 +168,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
         stop()
     processes.start_processes(layout, config, progress, plan.etcd_files)
     processes.wait_for_cluster(layout, config, progress)
+    version_flags.print_other_machines_note(existing or config, config)
     if is_opened:
         print(
             "Note: nodes that already joined connect only to this machine until you run the command below on "
@@ -252,7 +255,6 @@ def _check_same(existing: ClusterConfig, options: ServerOptions) -> None:
             f"--name to create a new cluster, or run `argosy down{its_flag}` to leave that one"
         )
     flag_values.reject_conflicting_flags(existing, cidrs.compare_ip_family(existing, options.ip_family))
-    version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
     others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]
     asked_and_there = {
         "advertise-address": (options.advertise_address if any(others) else None, ",".join(existing.addresses)),

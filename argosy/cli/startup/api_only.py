@@ -50,7 +50,7 @@ def resolve_config(
         return scheduler_file.install_scheduler_config(options.scheduler_config, layout, _new_config(options, cidrs))
     _check_same(existing, options, cidrs)
     scheduler_file.check_unchanged(options.scheduler_config, layout, existing)
-    return existing
+    return version_flags.apply_at_start(existing, options.kubernetes_version, options.feature_gates)
 
 
 def report_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -> None:
@@ -103,7 +103,6 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
 def _check_same(existing: ClusterConfig, options: UpOptions, cidrs: Mapping[str, Any]) -> None:
     """Raise ValueError for the first flag that conflicts with the existing cluster."""
     _check_flags(options)
-    version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
     flag_values.reject_conflicting_flags(
         existing,
         ("--in-memory", options.in_memory, existing.in_memory),

@@ -110,6 +110,7 @@ class Sandbox:
             _build_config(self.port, settings.nodes, settings.disabled_controllers),
             kubernetes_version=settings.kubernetes_version,
             feature_gates=settings.feature_gates,
+            created_by=settings.created_by,
         )
         self._port_after_move = choose_port(settings)
         cluster.save_config(self._config, self.layout)

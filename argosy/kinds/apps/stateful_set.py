@@ -54,7 +54,7 @@ def default(obj: JsonObject) -> None:
     if strategy["type"] == "RollingUpdate" and isinstance(rolling, dict):
         if rolling.get("partition") is None:
             rolling["partition"] = 0
-        if versions.is_enabled("MaxUnavailableStatefulSet"):
+        if versions.is_enabled("MaxUnavailableStatefulSet") and versions.is_enabled("MaxUnavailableDefaulting"):
             rolling.setdefault("maxUnavailable", 1)
     policy = ensure_map(spec, "persistentVolumeClaimRetentionPolicy")
     for field in ("whenDeleted", "whenScaled"):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import Final
@@ -64,18 +64,20 @@ def open_backup(path: str, layout: Layout) -> Iterator[BackupReader]:
         yield reader
 
 
-def restore_files(backup: BackupReader, layout: Layout, etcd_servers: str = "") -> ClusterConfig:
+def restore_files(
+    backup: BackupReader, layout: Layout, etcd_servers: str = "", gates: Sequence[str] = ()
+) -> ClusterConfig:
     """Write a backup's contents as the files of a new, stopped cluster, and return that cluster's configuration.
 
-    `etcd_servers` replaces the saved URLs of an external etcd.
+    `etcd_servers` replaces the saved URLs of an external etcd, and `gates` switches feature gates.
     Nothing is written if an interrupted restore already wrote everything. On failure, all files are removed again.
     The caller starts the cluster and then calls `mark_restore_finished`. Raises BackupError, PreflightError,
-    ConfigError, BadSnapshotFile or OSError.
+    ConfigError, BadSnapshotFile, OSError, or ValueError for a gate.
     """
     earlier = restore_marker.read_marker(layout)
     if earlier is not None and earlier.has_all_files:
         return cluster.require_config(layout)
-    saved = _saved_configuration(backup)
+    saved = _saved_configuration(backup).with_gates(gates)
     if etcd_servers and not saved.etcd_servers:
         raise BackupError(f"--etcd-servers: {backup.path} is of a cluster with the built-in etcd; leave the flag out")
     if namespaces.is_outside(saved):
@@ -144,7 +146,7 @@ def _write_files(backup: BackupReader, layout: Layout, saved: ClusterConfig, etc
 
 def _saved_configuration(backup: BackupReader) -> ClusterConfig:
     try:
-        return cluster.parse_config(backup.read(archive.CONFIG_FILE))
+        return cluster.parse_config(backup.read(archive.CONFIG_FILE), backup.metadata.release)
     except (ValueError, TypeError, KeyError):
         raise BackupError(
             f"{backup.path}: made by Argosy {backup.metadata.release}, and this is {archive.argosy_version()}, which "

@@ -53,6 +53,16 @@ def record_starting_process(layout: Layout, pid: int) -> Iterator[None]:
         os.unlink(layout.starting_file)
 
 
+def prepare_stop(layout: Layout) -> bool:
+    """Return whether the cluster has processes to stop, and ensure that a supervisor has them. Raises LaunchError.
+
+    The children of a killed supervisor live on. A new one adopts them, so that it can stop them in order.
+    """
+    if not launch.is_running(layout) and children.read_recorded_pids(layout.children_file):
+        start_supervisor(layout)
+    return launch.is_running(layout)
+
+
 def is_stopping(layout: Layout) -> bool:
     """Return whether the supervisor is shutting the cluster down."""
     return launch.read_state(layout) == "stopping"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import shutil
 import threading
 from collections import Counter
@@ -17,6 +18,7 @@ from argosy.testing import Cluster
 from tests.e2e.pods.test_images import build_sleeping_pod
 from tests.e2e.real_etcd import Etcd
 from tests.e2e.stream import WriteStream
+from tests.stored import EXTERNAL_ETCD_BACKUP, extract_archive
 
 pytestmark = [
     pytest.mark.peer,
@@ -166,3 +168,22 @@ def test_etcd_and_the_cluster_are_restored_and_moved(etcd: Etcd, external: Clust
     reviews = ("authentication.k8s.io", "v1", "tokenreviews")
     review = external.ask(lambda client: client.resource(*reviews).create({"metadata": {}, "spec": {"token": token}}))
     assert review["status"]["authenticated"]
+
+
+@pytest.mark.soak
+def test_stored_backup_is_restored_on_a_copy_of_its_etcd(tmp_path: Path, cluster_kubectl: str) -> None:
+    extract_archive(EXTERNAL_ETCD_BACKUP, tmp_path)
+    (tmp_path / "home").mkdir()
+    cluster = Cluster(f"external-{os.getpid()}", tmp_path / "home/kubeconfig", cluster_kubectl)
+    with contextlib.closing(Etcd(tmp_path, 1, tls=False)) as copy:
+        try:
+            cluster.eventually(copy.leaders)
+            copy.kill_all()
+            copy.restore(tmp_path / "etcd.db")
+            cluster.eventually(copy.leaders)
+            cluster.argosy("restore", str(tmp_path / "backup"), *copy.up_flags(), timeout_s=180)
+            assert cluster.get("configmap", "known")["data"] == {"a": "b"}
+            run_pod(cluster, "new")
+            assert copy.keys("/registry/pods/default/") == ["/registry/pods/default/new"]
+        finally:
+            cluster.stop()

@@ -1,8 +1,11 @@
-"""Tests that a cluster's components work together on an emulated Kubernetes version."""
+"""Tests that a cluster's components work together on an emulated Kubernetes version, and that gates change."""
 
 import json
+import os
+from pathlib import Path
 
 from argosy.testing import Cluster
+from tests.e2e import earlier_features
 
 
 def test_components_work_without_the_apis_that_1_33_lacks(cluster_kubectl: str) -> None:
@@ -20,5 +23,35 @@ def test_components_work_without_the_apis_that_1_33_lacks(cluster_kubectl: str) 
         assert node["nodeInfo"]["kubeletVersion"] == "v1.33.0"
         assert deployment["terminatingReplicas"] == 0
         assert "observedGeneration" not in pod
+    finally:
+        cluster.stop()
+
+
+def test_an_older_cluster_keeps_its_features_until_their_gates_change(tmp_path: Path, cluster_kubectl: str) -> None:
+    (tmp_path / "home").mkdir()
+    cluster = Cluster(f"gates-{os.getpid()}", tmp_path / "home/kubeconfig", cluster_kubectl)
+    file, backup, switch = cluster.state / "cluster.json", str(tmp_path / "backup"), "MaxUnavailableStatefulSet=false"
+    try:
+        cluster.argosy("up", "--api-only")
+        assert earlier_features.probe(cluster) == {"maxUnavailable": False, "v2beta1": False}
+        cluster.argosy("stop")
+        saved = json.loads(file.read_bytes())
+        del saved["kubernetes_version"], saved["feature_gates"], saved["created_by"]
+        file.write_text(json.dumps(saved))
+        cluster.argosy("up")
+        assert json.loads(file.read_bytes())["created_by"] == "0.4.0"
+        assert "run `argosy stop" in cluster.argosy("up", "--feature-gates", switch, check=False)
+        assert earlier_features.probe(cluster) == {"maxUnavailable": True, "v2beta1": True}
+
+        cluster.argosy("stop")
+        cluster.argosy("start", "--feature-gates", switch)
+        assert earlier_features.probe(cluster) == {"maxUnavailable": False, "v2beta1": True}
+
+        cluster.argosy("backup", backup)
+        cluster.argosy("down")
+        assert "Unknown" in cluster.argosy("restore", backup, "--feature-gates=Unknown=true", check=False)
+        assert not cluster.state.exists()
+        cluster.argosy("restore", backup, "--feature-gates=MaxUnavailableStatefulSet=true")
+        assert earlier_features.probe(cluster) == {"maxUnavailable": True, "v2beta1": True}
     finally:
         cluster.stop()

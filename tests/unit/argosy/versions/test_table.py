@@ -6,6 +6,7 @@ from pathlib import Path
 from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog, ref_name
 from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.gated_fields import expand_paths
+from argosy.versions.releases import RELEASE_CHANGES
 from argosy.versions.table import CHANGES, FIELDS, GATES, RESOURCES
 
 ROOT = Path(__file__).parents[4]
@@ -32,6 +33,6 @@ def test_every_field_and_resource_exists() -> None:
 def test_code_reads_every_entry_without_fields_and_no_other_name() -> None:
     folders = "argosy/kinds argosy/objects argosy/scheduling argosy/daemon control_plane deploy/config node_agent"
     source = "".join(file.read_text() for folder in folders.split() for file in (ROOT / folder).rglob("*.py"))
-    assert set(re.findall(r'versions\.is_enabled\(\s*"(\w+)"', source)) <= {*GATES, *CHANGES}
+    assert set(re.findall(r'versions\.is_enabled\(\s*"(\w+)"', source)) <= {*GATES, *CHANGES, *RELEASE_CHANGES}
     without_fields = [*CHANGES, *(name for name, gate in GATES.items() if not gate.fields)]
     assert [name for name in without_fields if f'"{name}"' not in source] == []

@@ -1,0 +1,65 @@
+"""The table of what a cluster keeps from the Argosy release that created it, so that an upgrade takes nothing away.
+
+To change a behavior for new clusters only, add a row to `RELEASE_CHANGES` and ask `versions.is_enabled` for its name.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final, NamedTuple
+
+RELEASE: Final = "0.6.0"
+"""This release, as in pyproject.toml. Reading the package's metadata would slow down the start of every process."""
+
+
+class ReleaseChange(NamedTuple):
+    """A change that applies only to the clusters created by a release or a later one."""
+
+    release: str
+    earlier_gates: tuple[tuple[str, bool], ...] = ()
+    """The defaults that earlier clusters have instead of Kubernetes'. They can switch even the locked gates."""
+
+
+RELEASE_CHANGES: Final = {
+    "UpstreamGateDefaults": ReleaseChange(
+        "0.5.0",
+        earlier_gates=(
+            ("AggregatedDiscoveryRemoveBetaType", False),
+            ("MaxUnavailableStatefulSet", True),
+            ("PodLogsQuerySplitStreams", True),
+        ),
+    ),
+    # A default would change the spec of every stored StatefulSet at its next update.
+    "MaxUnavailableDefaulting": ReleaseChange("0.5.0"),
+    # Earlier releases ignored a node image's version and a file's gates, so these may not fit their clusters.
+    "VersionFromFiles": ReleaseChange("0.5.0"),
+    "RecordedRelease": ReleaseChange("0.6.0"),
+}
+
+UNRECORDED_VERSION: Final = "1.36"
+"""The Kubernetes version of a cluster that records none. It stays when later versions are added."""
+
+
+def infer_release(*, has_version_or_gates: bool, written_by: str = "") -> str:
+    """Return the release that counts as the creator of a cluster whose settings do not record one.
+
+    `written_by` is the release that a backup names. Without it, settings with neither a version nor gates cannot be
+    told from 0.4.0's. Raises ValueError for a malformed release.
+    """
+    if written_by and "RecordedRelease" in changes_after(written_by):
+        return written_by
+    return "0.5.0" if has_version_or_gates else "0.4.0"
+
+
+def changes_after(release: str) -> dict[str, ReleaseChange]:
+    """Return the changes that do not apply to a cluster created by `release`. Raises ValueError if malformed."""
+    created = parse_release(release)
+    return {name: change for name, change in RELEASE_CHANGES.items() if created < parse_release(change.release)}
+
+
+def parse_release(text: str) -> tuple[int, ...]:
+    """Return the numbers of a release, ignoring a suffix such as `.dev1`. Raises ValueError if it has none."""
+    found = re.match(r"(\d+)\.(\d+)\.(\d+)", text)
+    if found is None:
+        raise ValueError(f"{text!r} is not an Argosy release such as {RELEASE}")
+    return tuple(map(int, found.groups()))

@@ -1,0 +1,33 @@
+"""`python -m tests.stored.write_config NAME FIELD=VALUE…` saves a `cluster.json` as `NAME.tar.xz` beside this file.
+
+The fields are those of `UpOptions`, with JSON values. Run it with the release that writes the format first on
+PYTHONPATH. It starts nothing, so the kernel need not support the settings.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from argosy.cli.cluster_config import new_cluster
+from argosy.cli.cluster_config.up_options import UpOptions
+from argosy.deploy.config.file_settings import FileSettings
+from argosy.deploy.spec import cluster
+from argosy.explore.run.sandbox import RunLayout
+
+
+def main(name: str, *settings: str) -> None:
+    values = {field: json.loads(value) for field, value in (item.split("=", 1) for item in settings)}
+    config = new_cluster.build_cluster_config(UpOptions("stored", **values), FileSettings(), uplink=False)
+    target = Path(__file__).with_name(f"{name}.tar.xz")
+    with tempfile.TemporaryDirectory() as directory, tarfile.open(target, "w:xz") as archive:
+        layout = RunLayout(config.name, directory)
+        cluster.save_config(config, layout)
+        archive.add(layout.config_file, "cluster.json")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
