@@ -29,6 +29,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # The releases shard takes earlier releases from the history. A depth of 0 fetches all of it.
+          fetch-depth: ${{ inputs.shard == 'releases' && '0' || '1' }}
       - run: make "$TARGET" SHARD="$SHARD"
         env:
           TARGET: ${{ inputs.target }}

@@ -1,0 +1,142 @@
+"""Tests today's code with the programs, manifests, clusters and backups of earlier releases, from the Git history.
+
+The interface snapshots compare only names. Here each release's own tests check what its examples and guides do.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import sys
+import tarfile
+from collections.abc import Iterator
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+from argosy.testing import Cluster, run
+from argosy.versions.releases import parse_release
+from tests.e2e import earlier_features
+from tests.released import history
+from tests.root import ROOT
+from tests.termination import run_interruptibly
+
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(1200)]
+
+PROGRAM_TESTS = {
+    "api": {
+        "tests/unit/argosy/typed/test_typed.py::test_the_examples_run": "0.4.0",
+        "tests/unit/test_simulate_page.py::test_a_command_accepts_its_examples": "0.4.0",
+        "tests/unit/test_simulate_page.py::test_a_command_prints_what_the_page_shows[fixture]": "0.4.0",
+        "tests/e2e/api/test_grpc_page.py::test_node_creates_and_watches_an_object": "0.4.0",
+        "tests/unit/test_class_pages.py": "0.5.0",
+        "tests/e2e/operators/test_guide.py": "0.5.0",
+    },
+    "nodes": {
+        "tests/e2e/cluster/test_docs.py": "0.4.0",
+        "tests/e2e/api/test_sdk.py::test_the_chaos_example": "0.4.0",
+        "tests/e2e/faults/test_network.py::test_examples_in_the_faults_guide_pass": "0.4.0",
+        "tests/e2e/faults/test_pods.py::test_the_guides_python_and_manifest_work": "0.4.0",
+    },
+}
+"""The tests that run a release's examples and guide programs, each with the first release that has it."""
+LOGGER = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"name": "logger"},
+    "spec": {
+        "terminationGracePeriodSeconds": 0,
+        "containers": [
+            {
+                "name": "main",
+                "image": "busybox",
+                "imagePullPolicy": "IfNotPresent",
+                "command": ["sh", "-c", "echo out; echo err >&2; exec sleep 100000"],
+                "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+            }
+        ],
+        "volumes": [{"name": "data", "hostPath": {"path": "/var/kept", "type": "DirectoryOrCreate"}}],
+    },
+}
+
+
+@pytest.fixture(params=history.COMMITS)
+def tree(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
+    """Return a directory with a release's files. Its name is the release."""
+    return history.export_release(request.param, tmp_path)
+
+
+def run_tests(directory: Path, *arguments: str) -> None:
+    """Run pytest in a directory with today's code. Skip if it skipped a test, which must not count as a pass."""
+    report = directory / "report.xml"
+    line = ["env", "-C", str(directory), sys.executable, "-m", "pytest", f"--junitxml={report}", "-ra", *arguments]
+    assert run_interruptibly(line, {**os.environ, "SOAK": "1"}) == 0, "see the captured output"
+    if reasons := [item.get("message") for item in ElementTree.parse(report).iter("skipped")]:
+        pytest.skip(f"some programs did not run: {reasons}")
+
+
+@pytest.mark.parametrize("group", PROGRAM_TESTS)
+def test_examples_and_guide_programs_behave_as_they_did(tree: Path, group: str) -> None:
+    shutil.rmtree(tree / "argosy")  # `import argosy` now finds today's code.
+    shutil.rmtree(tree / f"argosy-{tree.name}.dist-info")
+    shutil.copy(ROOT / "tests/released/own_examples.py", tree / "conftest.py")
+    tests = [test for test, first in PROGRAM_TESTS[group].items() if parse_release(first) <= parse_release(tree.name)]
+    run_tests(tree, "--durations=10", *tests)
+
+
+def test_generated_operator_passes_its_tests(tree: Path, tmp_path: Path) -> None:
+    init = ["env", "-C", str(tmp_path), sys.executable, "-m", "argosy.cli", "operator", "init", "shop-operator"]
+    run(init, environment={"PYTHONPATH": str(tree)})
+    run_tests(tmp_path / "shop-operator", "-o", "addopts=")
+
+
+@pytest.fixture
+def target(tmp_path: Path, cluster_kubectl: str) -> Iterator[Cluster]:
+    """Yield a cluster that does not exist yet, and delete it afterwards."""
+    (tmp_path / "home").mkdir()
+    cluster = Cluster(f"release-{os.getpid()}", tmp_path / "home/kubeconfig", cluster_kubectl)
+    yield cluster
+    cluster.stop()
+
+
+def accepted_examples(cluster: Cluster, tree: Path) -> set[str]:
+    """Return the objects of a release's example manifests that the API server accepts."""
+    files = [f"--filename={path}" for path in sorted(tree.glob("deploy/examples/*.yaml"))]
+    return set(cluster.kubectl_result("create", "--dry-run=server", "-oname", *files, timeout_s=120).stdout.split())
+
+
+def check_contents(cluster: Cluster, secret: dict, *, has_earlier_features: bool) -> None:
+    assert cluster.get("secret", "known") == secret
+    cluster.eventually(lambda: cluster.exec("logger", "cat", "/data/file"), equals="kept\n")
+    assert earlier_features.probe(cluster) == dict.fromkeys(earlier_features.NAMES, has_earlier_features)
+    log = "/api/v1/namespaces/default/pods/logger/log?stream=Stderr"
+    expected = {"err"} if has_earlier_features else {"out", "err"}
+    cluster.eventually(lambda: set(cluster.kubectl("get", "--raw", log).split()), equals=expected)
+
+
+def test_cluster_and_backup_open(tree: Path, target: Cluster, tmp_path: Path) -> None:
+    backup, release = str(tmp_path / "backup"), parse_release(tree.name)
+    history.run_release(tree, target, "up", "--nodes=1", "--stores=1", "--no-uplink")
+    target.apply(LOGGER)
+    target.kubectl("create", "secret", "generic", "known", "--from-literal=a=b")
+    target.wait("pod/logger", "condition=Ready")
+    target.exec("logger", "sh", "-c", "echo kept > /data/file")
+    secret, accepted = target.get("secret", "known"), accepted_examples(target, tree)
+    assert "deployment.apps/web" in accepted
+    history.run_release(tree, target, "backup", backup, "--with-disks")
+    with tarfile.open(backup) as archive:
+        assert json.load(archive.extractfile("backup.json"))["release"] == tree.name
+
+    # The release's supervisor still runs, and must be able to read the changed configuration.
+    target.argosy("up", "--manifests", str(tree / "deploy/examples/crontabs.yaml"), timeout_s=180)
+    target.argosy("stop", timeout_s=120)
+    target.argosy("start", timeout_s=180)
+    assert "created_by" in json.loads((target.state / "cluster.json").read_bytes())
+    check_contents(target, secret, has_earlier_features=release < (0, 6, 0))
+
+    target.argosy("down", timeout_s=120)
+    target.argosy("restore", backup, timeout_s=180)
+    check_contents(target, secret, has_earlier_features=release < (0, 5, 0))
+    assert accepted - accepted_examples(target, tree) == set()

@@ -1,0 +1,18 @@
+"""Tests that no release is left out of the soak tests, and that they fail without the Git history."""
+
+import pytest
+
+from argosy.testing import run
+from argosy.versions import RELEASE
+from tests.released import history
+from tests.root import ROOT
+
+
+def test_every_release_with_a_snapshot_has_a_commit() -> None:
+    assert {path.stem for path in ROOT.glob("tests/released/*.txt")} - {RELEASE} == history.COMMITS.keys()
+
+
+def test_a_clone_without_the_release_is_an_error(tmp_path) -> None:
+    run(["git", "init", str(tmp_path)])
+    with pytest.raises(LookupError, match=r"release 0\.4\.0.*git fetch --unshallow"):
+        history.export_release("0.4.0", tmp_path, repository=tmp_path)
