@@ -121,7 +121,7 @@
   - '^1\.34 ResourceClaim (apply|replace)/ object \S+f:constraints = "\(absent\)" .* <- .*"distinctAttribute"'
   - '^1\.34 ResourceClaim\w* \S+ (object|\S+ only upstream rejects) \S+(tolerations|distinctAttribute)'
   - '^1\.34 ResourceClaim\w* \S+ \S+ only \w+ rejects (spec|\S+constraints\[\]) = .*("[tT]olerations": ?\[|istinctAttribute": ?")'
-- documented: some omitted required fields stay absent
+- documented: Some omitted required fields stay absent
   patterns:
   - 'object \S+\.(value|preference) = "\(absent\)" \| ("0"|\{\}) '
   - '^1\.33 StatefulSet \S+ object \S+\.(port|metadata|resources|volumeClaimTemplate\.spec) = "\(absent\)"'
@@ -152,7 +152,7 @@
   patterns:
   - ' CustomResourceDefinition apply/ object \.metadata\.(generation|managedFields\S+f:versions) = .* <- .*"items": true'
   - 'CustomResourceDefinition \S+ object \S+(\.items|subresources\.status\.\w+) = .* \| "\(absent\)"'
-- documented: a patch with an undecodable schema gets 400
+- documented: A patch with an undecodable schema gets 400
   patterns:
   - 'CustomResourceDefinition \S+ 400\|422 = CustomResourceDefinition cannot be handled'
 - documented: '`fieldRef` is parsed more strictly'
