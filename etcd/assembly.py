@@ -143,19 +143,10 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
     transfer = LeadershipTransfer(raft, membership, callbacks.is_stopped, callbacks.tick_soon)
     checking = DataCheckCallbacks(callbacks.propose, peers.send, callbacks.spawn)
     data_check = DataCheck(deps.machine, membership, raft, peer_requests, rng, checking)
-    reconfiguration = Reconfiguration(
-        config,
-        deps.machine,
-        membership,
-        raft,
-        peers,
-        ReconfigurationCallbacks(
-            admission.outdated_peers,
-            transfer.transfer_to_any_voter,
-            callbacks.tick_soon,
-            data_check.require_same_data,
-        ),
+    changing = ReconfigurationCallbacks(
+        admission.outdated_peers, transfer.transfer_to_any_voter, callbacks.tick_soon, data_check.require_same_data
     )
+    reconfiguration = Reconfiguration(config, deps.machine, membership, raft, peers, changing)
     return MemberComponents(
         wal=wal,
         snapshots=snapshots,
