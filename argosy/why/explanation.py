@@ -17,6 +17,7 @@ _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 class FindingReason(StrEnum):
     """The category of a problem that `argosy why` found. Members are ordered so that causes precede their effects."""
 
+    ETCD = auto()
     NODE = auto()
     DNS = auto()
     WEBHOOK = auto()

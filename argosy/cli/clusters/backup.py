@@ -26,6 +26,14 @@ def backup(
     with_disks: Annotated[
         bool, typer.Option("--with-disks", help="Include the pod and volume data on the nodes' disks.")
     ] = False,
+    member: Annotated[
+        str,
+        typer.Option(
+            "--member",
+            help="Save this etcd member's copy as it is, even if the members differ or have no quorum.",
+            metavar="MEMBER",
+        ),
+    ] = "",
 ) -> None:
     """Back up a running cluster to a file.
 
@@ -50,8 +58,10 @@ def backup(
         config = launch.require_config(layout)
         create.check_can_back_up(config, with_disks=with_disks)
         with Progress().step(f"cluster {name!r} is saved", to=f"save cluster {name!r}"):
-            size_bytes = create.create_backup(layout, config, file, with_disks=with_disks)
+            size_bytes = create.create_backup(layout, config, file, with_disks=with_disks, member=member)
     again = f"`{program_name()} restore {file} --name NEW`"
     print(f"Wrote {file} ({size_bytes / (1 << 20):.1f} MiB). Run {again} to create a cluster from it.")
+    if member:
+        print(f"Note: the file holds the copy of {member}, which may lack writes that other members have.")
     if config.etcd_servers:
         print("Note: the file holds no objects. Save them from the external etcd with `etcdctl snapshot save`.")

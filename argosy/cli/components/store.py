@@ -1,4 +1,4 @@
-"""`argosy store add|remove|replace`: changes the membership of the cluster's etcd."""
+"""`argosy store add|remove|replace|keep`: changes the membership of the cluster's etcd."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.base.well_known import cluster_name_flag
 from argosy.cli.components.store_contents import get, keys, members, watch
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, enter_cluster
 from argosy.cli.progress import Progress
@@ -19,7 +20,7 @@ MemberArgument = Annotated[str, typer.Argument(help="Name of the etcd member, su
 def register(app: typer.Typer) -> None:
     """Add the `argosy store` command and its subcommands to the CLI."""
     group = typer.Typer(help="Inspect etcd and manage its members.", no_args_is_help=True)
-    for command in (keys, get, watch, members, add, remove, replace):
+    for command in (keys, get, watch, members, add, remove, replace, keep):
         group.command(command.__name__)(command)
     app.add_typer(group, name="store")
 
@@ -52,6 +53,43 @@ def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     _print_result(layout, f"{member} has caught up")
 
 
+def keep(
+    member: MemberArgument,
+    name: NameOption = DEFAULT_NAME,
+    force: Annotated[
+        bool, typer.Option("--force", help="Also discard members that do not respond, without a backup.")
+    ] = False,
+    wait: WaitOption = "",
+) -> None:
+    """Keep one member's data when the members differ.
+
+    This ends the CORRUPT alarm that `argosy status` shows. Every other copy is backed up, and its members are
+    replaced. With several control planes, those machines are removed and must join again.
+    """
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.lifecycle.store import kept_copy
+
+    layout = enter_cluster(name)
+    with transitions.begin_change(layout, unfinished.ETCD_MEMBER_COMMANDS) as change:
+        transitions.check_running(layout)
+        with Progress().step("the etcd members are checked", to=f"keep the data of {member}"):
+            outcome = kept_copy.keep_copy(layout, member, change, force=force)
+    if not outcome.had_alarm and not outcome.replaced:
+        print("No etcd member reports the alarm CORRUPT, so nothing was changed.")
+        return
+    _print_result(layout, f"The cluster has the data of {member}")
+    for discarded, path in outcome.backups.items():
+        print(
+            f"The copy of {discarded} is backed up in {path}, which `argosy down{cluster_name_flag(name)}` deletes."
+        )
+    for address in outcome.removed_machines:
+        print(
+            f"{address} is no longer a control plane. Run `argosy down{cluster_name_flag(name)}` on it, then rejoin."
+        )
+    if unfinished.list_unfinished(layout, unfinished.START_COMMANDS):
+        print(f"Run `argosy start{cluster_name_flag(name)}` to finish starting the cluster.")
+
+
 def _change_membership(name: str, command: str, member: str, step: str) -> tuple[Layout, str]:
     """Run or resume `command`, such as `store add`, for an etcd member of the cluster called `name`.
 
@@ -60,7 +98,7 @@ def _change_membership(name: str, command: str, member: str, step: str) -> tuple
     """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
-    from argosy.deploy.lifecycle.store import control_planes, store_members
+    from argosy.deploy.lifecycle.store import control_planes, store_health, store_members
     from argosy.deploy.spec.layout import etcd_member_name
 
     layout = enter_cluster(name)
@@ -68,6 +106,7 @@ def _change_membership(name: str, command: str, member: str, step: str) -> tuple
     finishes = [command] if command == "store add" else unfinished.ETCD_MEMBER_COMMANDS
     with transitions.begin_change(layout, finishes) as change, Progress().step(step, to=goal):
         config = launch.require_config(layout)
+        store_health.check_not_diverged(layout, config)
         if config.endpoint is not None and command == "store remove":
             control_planes.remove_dead_plane(layout, config, member)  # This is a single write to etcd.
             return layout, member

@@ -76,6 +76,16 @@ class WhyOptions:
 
 
 @dataclass(frozen=True)
+class _Context:
+    name: str
+    cluster: str
+    """The name of its cluster, or "" if the context is not one of Argosy's."""
+    is_current: bool
+    is_missing: bool
+    """Whether the kubeconfig lacks it, so that the cluster's own files are used."""
+
+
+@dataclass(frozen=True)
 class _Report:
     found: list[Explanation]
     healthy_message: str = ""
@@ -96,15 +106,13 @@ def why(flags: WhyOptions) -> None:
     The explanation includes the evidence and the command to run next. Without arguments, it covers everything
     unhealthy in the namespace. The exit code is 0 for healthy, 1 for unhealthy and 2 if the check could not be done.
     """
-    import asyncio
-
     from argosy.objects.errors import ApiError
     from argosy.why.explanation import sanitize_line
     from argosy.why.rules.phrases import format_list
 
     try:
         as_json = is_json_output(flags.output.lower())
-        report = asyncio.run(_explain(flags))
+        report = _explain_with_etcd(flags)
     except (ApiError, ValueError, OSError) as error:
         print(
             f"argosy: {sanitize_line(error.message if isinstance(error, ApiError) else str(error))}", file=sys.stderr
@@ -122,6 +130,26 @@ def why(flags: WhyOptions) -> None:
         print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
     if not is_healthy:
         raise typer.Exit(EXIT_UNHEALTHY if any(each.findings for each in report.found) else EXIT_CHECK_FAILED)
+
+
+def _explain_with_etcd(flags: WhyOptions) -> _Report:
+    """Return the report of `_explain`, or one about etcd if the API fails because etcd's members differ."""
+    import asyncio
+
+    from argosy.cli.diagnosis.diverged_etcd import explain_divergence
+    from argosy.objects.errors import ApiError
+
+    try:
+        report = asyncio.run(_explain(flags))
+    except (ApiError, ValueError):
+        if found := explain_divergence(_select_context(flags).cluster):
+            return _Report([found])
+        raise
+    if any(each.gaps or not (each.is_healthy or each.findings) for each in report.found) and (
+        found := explain_divergence(_select_context(flags).cluster)
+    ):
+        return _Report([found])
+    return report
 
 
 async def _explain(flags: WhyOptions) -> _Report:
@@ -177,25 +205,37 @@ def _parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:
     return [(type_.lower(), name) for type_, name in parts]
 
 
-def _connect(flags: WhyOptions) -> tuple[Client, ClusterAccess]:
-    """Return a client for the cluster that kubectl would use, or for `--name`, and its `ClusterAccess` values."""
-    from argosy.client import Client
+def _select_context(flags: WhyOptions) -> _Context:
+    """Return the context that kubectl would use, or that of `--name`."""
     from argosy.sdk.config import kubeconfig
 
     paths = [flags.kubeconfig] if flags.kubeconfig else well_known.kubeconfig_paths(os.environ)
     merged = kubeconfig.load_files(paths, must_exist=bool(flags.kubeconfig))
     current = merged.current_context
     is_by_name = not (flags.context or flags.kubeconfig) and bool(flags.name or not current)
-    name = flags.name or well_known.DEFAULT_CLUSTER_NAME
-    context = well_known.context_name(name) if is_by_name else flags.context or current
-    if is_by_name and context not in merged.names("context"):
-        client = Client.from_cluster(name, patience_s=0)
+    name = (
+        well_known.context_name(flags.name or well_known.DEFAULT_CLUSTER_NAME)
+        if is_by_name
+        else flags.context or current
+    )
+    is_missing = is_by_name and name not in merged.names("context")
+    return _Context(name, well_known.cluster_name_from_context(name) or "", name == current, is_missing)
+
+
+def _connect(flags: WhyOptions) -> tuple[Client, ClusterAccess]:
+    """Return a client for the selected context, and its `ClusterAccess` values."""
+    from argosy.client import Client
+
+    context = _select_context(flags)
+    if context.is_missing:
+        client = Client.from_cluster(flags.name or well_known.DEFAULT_CLUSTER_NAME, patience_s=0)
     else:
-        client = Client.connect(flags.kubeconfig, context=context, patience_s=0)
+        client = Client.connect(flags.kubeconfig, context=context.name, patience_s=0)
     client.reports_warnings = False  # Listing every kind includes the deprecated ones.
-    cluster = well_known.cluster_name_from_context(context) or well_known.DEFAULT_CLUSTER_NAME
     access = ClusterAccess(
-        cluster=cluster, context="" if context == current else context, kubeconfig=flags.kubeconfig
+        cluster=context.cluster or well_known.DEFAULT_CLUSTER_NAME,
+        context="" if context.is_current else context.name,
+        kubeconfig=flags.kubeconfig,
     )
     return client, access
 

@@ -11,6 +11,7 @@ from dataclasses import asdict
 from argosy.deploy.lifecycle import control_socket, image_loading
 from argosy.deploy.lifecycle.backup import archive, cluster_files, store_snapshot
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupWriter
+from argosy.deploy.lifecycle.store import store_health
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.nodes import disks
@@ -33,11 +34,15 @@ def check_can_back_up(config: ClusterConfig, *, with_disks: bool) -> None:
         raise BackupError(f"--with-disks: cluster {config.name!r} has no nodes here")
 
 
-def create_backup(layout: Layout, config: ClusterConfig, path: str, *, with_disks: bool) -> int:
-    """Write a backup and return its size. Raises BackupError, EtcdUnavailableError, NotRunningError, ControlError or
-    OSError.
+def create_backup(layout: Layout, config: ClusterConfig, path: str, *, with_disks: bool, member: str = "") -> int:
+    """Write a backup and return its size. `member` selects one etcd member's copy, even under a CORRUPT alarm.
+
+    Raises BackupError, ConfigError, DivergedError, EtcdUnavailableError, NotRunningError, ControlError or OSError.
     """
     control_socket.call(layout, "ping", timeout_s=5.0)
+    address = store_health.require_member(layout, config, member) if member else ""
+    if not member:
+        store_health.check_not_diverged(layout, config)
     about = BackupMetadata(archive.FORMAT_VERSION, archive.argosy_version(), config.name, with_disks)
     with archive.create(path, about) as writer:
         writer.add_bytes(archive.CONFIG_FILE, json.dumps(asdict(config), indent=1).encode())
@@ -49,7 +54,7 @@ def create_backup(layout: Layout, config: ClusterConfig, path: str, *, with_disk
         elif config.api_only:
             _add_from_process(writer, layout)
         else:
-            _add_from_members(writer, layout, config)
+            _add_from_members(writer, layout, config, address)
         for node in config.nodes:
             if node.crashed:  # its disk is not mounted if the machine has restarted since
                 disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)
@@ -64,13 +69,14 @@ def create_backup(layout: Layout, config: ClusterConfig, path: str, *, with_disk
     return os.path.getsize(path)
 
 
-def _add_from_members(writer: BackupWriter, layout: Layout, config: ClusterConfig) -> None:
+def _add_from_members(writer: BackupWriter, layout: Layout, config: ClusterConfig, only_address: str) -> None:
     topology = build_topology(layout, config)
     identity = f"{layout.pki_dir}/apiserver-etcd-client"
     tls = Tls.load(f"{layout.pki_dir}/etcd-ca.crt", identity + ".crt", identity + ".key")
 
     async def add() -> None:
-        pieces = store_snapshot.stream_snapshot(Http2Network(), processes.etcd_addresses(config, topology), tls)
+        addresses = [only_address] if only_address else processes.etcd_addresses(config, topology)
+        pieces = store_snapshot.stream_snapshot(Http2Network(), addresses, tls, as_is=bool(only_address))
         size_bytes, piece = await anext(pieces)
         with writer.open_member(archive.ETCD_SNAPSHOT_FILE, size_bytes) as file:
             file.write(piece)

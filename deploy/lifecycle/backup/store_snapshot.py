@@ -20,11 +20,17 @@ class EtcdUnavailableError(UserError):
     """No etcd member responds with a quorum. The message includes the last error."""
 
 
-async def stream_snapshot(network: Network, addresses: Sequence[str], tls: Tls) -> AsyncIterator[tuple[int, bytes]]:
-    """Yield the snapshot's total size with each chunk. It includes all acknowledged writes. Raises
-    EtcdUnavailableError.
+async def stream_snapshot(
+    network: Network, addresses: Sequence[str], tls: Tls, *, as_is: bool = False
+) -> AsyncIterator[tuple[int, bytes]]:
+    """Yield the snapshot's total size with each chunk. Raises EtcdUnavailableError.
+
+    It includes all acknowledged writes. With `as_is`, it is whatever the first member holds, which needs no quorum.
     """
-    channel, address = await _connect_to_healthy_member(network, addresses, tls)
+    if as_is:
+        channel, address = network.dial(addresses[0], tls), addresses[0]
+    else:
+        channel, address = await _connect_to_healthy_member(network, addresses, tls)
     size_bytes = 0
     request = pb.SnapshotRequest().SerializeToString()
     responses = aiter(channel.stream("/etcdserverpb.Maintenance/Snapshot", request))

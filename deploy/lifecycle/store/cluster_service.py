@@ -33,6 +33,10 @@ class EtcdMembershipError(UserError):
     """etcd did not accept a change. The message says why."""
 
 
+class DataDiffersError(EtcdMembershipError):
+    """etcd refuses a promotion, because the members' data differs. A retry does not help."""
+
+
 def peer_url(member: EtcdMemberLocation) -> str:
     """Return the HTTPS URL at which the other etcd members reach this one."""
     return f"https://{join_host_port(member.ip, member.peer_port)}"
@@ -84,6 +88,8 @@ class EtcdClusterClient:
             try:
                 await self.call("MemberPromote", promotion, pb.MemberPromoteResponse, RETRY_TIMEOUT_S)
                 return
+            except DataDiffersError:
+                raise
             except EtcdMembershipError:
                 if ended := control_socket.call(self._layout, "failing").get(new.name):
                     raise EtcdMembershipError(
@@ -125,8 +131,10 @@ class EtcdClusterClient:
             except RpcError as error:
                 self._turn += 1
                 tried += 1
-                if tried >= len(self._channels) and loop.time() - begun_s >= patience.get(error.code, 0.0):
-                    raise EtcdMembershipError(f"etcd did not accept the change: {error.message}") from None
+                is_overdue = tried >= len(self._channels) and loop.time() - begun_s >= patience.get(error.code, 0.0)
+                if is_overdue or error.code == Code.DATA_LOSS:
+                    kind = DataDiffersError if error.code == Code.DATA_LOSS else EtcdMembershipError
+                    raise kind(f"etcd did not accept the change: {error.message}") from None
             await asyncio.sleep(RETRY_DELAY_S)
 
     async def _at(self, url: str) -> pb.Member | None:

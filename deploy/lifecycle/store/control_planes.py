@@ -214,6 +214,21 @@ def remove_dead_plane(layout: Layout, config: ClusterConfig, named: str) -> Cont
     return gone
 
 
+def remove_planes(layout: Layout, config: ClusterConfig, members: Sequence[str]) -> list[str]:
+    """Remove the control planes with these members, even if they run, and any that is joining.
+
+    Return their addresses. Raises EtcdMembershipError.
+    """
+    planes = fetch_planes(layout, config)
+    staying = [item for item in planes if item.member not in members and not item.is_joining]
+    gone = [item for item in planes if item.is_joining]
+    gone += [item for name in members for item in planes if item.member == name and not item.is_joining]
+    for item in gone:
+        _remove(layout, config, staying, item.peer_url)
+    save_cached_planes(layout, staying)
+    return [item.address for item in gone]
+
+
 def _remove(layout: Layout, config: ClusterConfig, planes: Sequence[ControlPlaneMachine], url: str) -> None:
     async def ask() -> None:
         staying = [item for item in planes if item.peer_url != url and not item.is_joining]

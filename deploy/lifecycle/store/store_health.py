@@ -1,4 +1,4 @@
-"""Diagnoses why a running etcd rejects writes (an alarm or a lost quorum), and suggests a fix.
+"""Diagnoses a running etcd (an alarm, a full disk or a lost quorum), and suggests a fix.
 
 It queries etcd directly, so `argosy status` works even when no API server responds.
 """
@@ -6,27 +6,40 @@ It queries etcd directly, so `argosy status` works even when no API server respo
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import re
+import shutil
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
+from google.protobuf.message import Message
+
+from argosy.base.errors import UserError
 from argosy.base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
 from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
-from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import Layout
+from argosy.deploy.nodes import disks
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
+from argosy.deploy.spec.layout import Layout, etcd_member_name
 from argosy.deploy.spec.processes import etcd_addresses
 from argosy.deploy.spec.topology import Topology
+from argosy.etcd.errors import DISK_FULL_STATUS
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import RpcError, Tls
 
 REQUEST_TIMEOUT_S: Final = 2.0
+SLOW_TIMEOUT_S: Final = 60.0
+"""The timeout for hashing all data, and for a write that may have to wait for an election."""
+DIVERGENCE: Final = "etcd rejects reads and writes, because its members hold different data (alarm CORRUPT)"
 _ALARM: Final = re.compile(r"memberID:(\d+) alarm:(\w+)")
 """Matches an alarm among the errors in a member's status."""
+_DIVERGENCE_ALARM: Final = ("0", "CORRUPT")
 _MIB: Final = 1 << 20
+_FULL_DISK_BYTES: Final = 16 * _MIB
+"""The free space below which a member reports a full disk, with its default flags."""
 
 
 @dataclass(frozen=True)
@@ -36,28 +49,129 @@ class EtcdProblem:
     members: tuple[str, ...]
     """The affected members."""
     text: str
+    is_divergence: bool = False
+
+
+@dataclass(frozen=True)
+class MemberCopy:
+    """One member's copy of the data. Members with the same revision and checksum hold the same copy."""
+
+    revision: int
+    checksum: int
+    key_count: int | None = field(compare=False)
+    """None if the member's release does not report it."""
+
+    def __str__(self) -> str:
+        keys = "an unknown number of" if self.key_count is None else self.key_count
+        return f"revision {self.revision}, {keys} keys, hash {self.checksum:08x}"
+
+
+class DivergedError(UserError):
+    """etcd's members hold different data. The message lists the copies and says how to choose one."""
 
 
 def find_problems(layout: Layout, config: ClusterConfig) -> list[EtcdProblem]:
     """Return etcd's problems. There are none if it is remote, in the API server's process, or not started yet."""
-    if config.api_only or not config.has_control_plane:
+    statuses = _fetch_statuses(layout, config)
+    if not statuses:
         return []
-    topology = build_topology(layout, config)
-    members = member_addresses(layout, config, topology)
-    namespace = topology.control_planes[0].namespace
+    problems = list(diagnose_statuses(statuses, is_builtin=not config.etcd_servers, cluster=layout.name))
+    if copies := _fetch_diverged_copies(layout, config, statuses):
+        problems.insert(0, EtcdProblem(tuple(copies), describe_divergence(copies, layout.name), is_divergence=True))
+    reported = {name for problem in problems for name in problem.members}
+    for name in _find_full_disks(layout, config, statuses):
+        if name not in reported:
+            state = "has stopped" if statuses[name] is None else "stops when it cannot write its log"
+            text = f"There is no space on the disk of {name}, which {state}. It catches up once there is space"
+            problems.append(EtcdProblem((name,), text))
+    return problems
 
-    def ask() -> list[pb.StatusResponse | None]:
-        return asyncio.run(_fetch_statuses(list(members.values()), client_tls(layout, config)))
 
-    try:
-        answers = netns.run_in_namespace(namespace, ask) if namespace else ask()
-    except FileNotFoundError:
-        return []
-    return list(
-        diagnose_statuses(
-            dict(zip(members, answers, strict=True)), is_builtin=not config.etcd_servers, cluster=layout.name
-        )
+def find_diverged_copies(layout: Layout, config: ClusterConfig) -> dict[str, MemberCopy | None]:
+    """Return each member's copy under a CORRUPT alarm, and otherwise nothing. None stands for no response."""
+    return _fetch_diverged_copies(layout, config, _fetch_statuses(layout, config))
+
+
+def check_not_diverged(layout: Layout, config: ClusterConfig) -> None:
+    """Raise DivergedError if the built-in etcd has a CORRUPT alarm, under which any member may hold the only copy."""
+    if copies := find_diverged_copies(layout, config):
+        raise DivergedError(describe_divergence(copies, layout.name))
+
+
+def describe_divergence(copies: Mapping[str, MemberCopy | None], cluster: str) -> str:
+    """Describe the members' copies and how to choose one."""
+    return "\n".join([f"{DIVERGENCE}:", *(f"  {line}" for line in list_copies(copies)), advise_keeping(cluster)])
+
+
+def list_copies(copies: Mapping[str, MemberCopy | None]) -> list[str]:
+    """Return one line for each member's copy."""
+    return [f"{name}: {copy or 'no response'}" for name, copy in copies.items()]
+
+
+def advise_keeping(cluster: str) -> str:
+    """Return the advice on how to end a CORRUPT alarm."""
+    return (
+        f"Run `argosy store keep MEMBER{cluster_name_flag(cluster)}` to name the copy to keep; the majority may be "
+        f"the wrong one. `argosy backup FILE --member MEMBER{cluster_name_flag(cluster)}` saves any copy."
     )
+
+
+def require_member(layout: Layout, config: ClusterConfig, name: str) -> str:
+    """Return the client address of a member of the built-in etcd. Raises ConfigError if there is no such member."""
+    if config.api_only or config.etcd_servers or not config.has_control_plane:
+        raise ConfigError(f"cluster {config.name!r} has no members of the built-in etcd on this machine")
+    members = member_addresses(layout, config, build_topology(layout, config))
+    if name not in members:
+        raise ConfigError(f"cluster {config.name!r} has no etcd member {name!r}; its members: {', '.join(members)}")
+    return members[name]
+
+
+def clear_corrupt_alarm(layout: Layout, config: ClusterConfig, member: str) -> None:
+    """Clear all CORRUPT alarms through this member. Raises DivergedError if etcd does not confirm that."""
+    request = pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE, alarm=pb.CORRUPT)
+    if _call_members(layout, config, "Alarm", request, SLOW_TIMEOUT_S, only=member)[member] is None:
+        raise DivergedError(f"{member} did not confirm that the alarm is cleared; run this command again")
+
+
+def _fetch_statuses(layout: Layout, config: ClusterConfig) -> dict[str, pb.StatusResponse | None]:
+    if config.api_only or not config.has_control_plane:
+        return {}
+    try:
+        found = _call_members(layout, config, "Status", pb.StatusRequest(), REQUEST_TIMEOUT_S)
+    except FileNotFoundError:
+        return {}
+    return {name: None if data is None else pb.StatusResponse.FromString(data) for name, data in found.items()}
+
+
+def _fetch_diverged_copies(
+    layout: Layout, config: ClusterConfig, statuses: Mapping[str, pb.StatusResponse | None]
+) -> dict[str, MemberCopy | None]:
+    errors = "".join(error for status in statuses.values() if status for error in status.errors)
+    if config.etcd_servers or _DIVERGENCE_ALARM not in _ALARM.findall(errors):
+        return {}
+    copies: dict[str, MemberCopy | None] = dict.fromkeys(statuses)
+    for name, status in statuses.items():
+        data = status and _call_members(layout, config, "HashKV", pb.HashKVRequest(), SLOW_TIMEOUT_S, only=name)[name]
+        if status and data:
+            hashed = pb.HashKVResponse.FromString(data)
+            key_count = status.key_count if status.HasField("key_count") else None
+            copies[name] = MemberCopy(hashed.header.revision, hashed.hash, key_count)
+    return copies
+
+
+def _find_full_disks(
+    layout: Layout, config: ClusterConfig, statuses: Mapping[str, pb.StatusResponse | None]
+) -> Iterator[str]:
+    """Yield the members that report a full disk, and the silent ones on this machine whose disk is full."""
+    local = [] if config.etcd_servers else [etcd_member_name(item.number) for item in config.etcd_members]
+    for name, status in statuses.items():
+        if status is not None:
+            if DISK_FULL_STATUS in status.errors:
+                yield name
+        elif name in local:
+            with contextlib.suppress(OSError):
+                if shutil.disk_usage(disks.etcd_data_dir(layout, name)).free < _FULL_DISK_BYTES:
+                    yield name
 
 
 def member_addresses(layout: Layout, config: ClusterConfig, topology: Topology) -> dict[str, str]:
@@ -81,7 +195,7 @@ def diagnose_statuses(
 ) -> Iterator[EtcdProblem]:
     """Yield the problems in the members' statuses, where None means no response.
 
-    `is_builtin` is False for external etcd.
+    `is_builtin` is False for external etcd. The built-in one's alarm for members that differ is left to `describe_divergence`.
     """
     answers = {name: status for name, status in found.items() if status is not None}
     alone = tuple(name for name, answer in answers.items() if not answer.leader)
@@ -94,7 +208,8 @@ def diagnose_statuses(
     raised: dict[str, set[str]] = {}
     for status in answers.values():
         for member, alarm in _ALARM.findall("".join(status.errors)):
-            raised.setdefault(alarm, set()).add(names.get(int(member), f"member {int(member):x}"))
+            if not (is_builtin and (member, alarm) == _DIVERGENCE_ALARM):
+                raised.setdefault(alarm, set()).add(names.get(int(member), f"member {int(member):x}"))
     for alarm, having in sorted(raised.items()):
         members = tuple(sorted(having))
         full = max((answers[name] for name in members if name in answers), key=_over_quota, default=None)
@@ -134,18 +249,30 @@ def _over_quota(status: pb.StatusResponse) -> int:
     return status.dbSizeInUse - status.dbSizeQuota
 
 
-async def _fetch_statuses(addresses: Sequence[str], tls: Tls | None) -> list[pb.StatusResponse | None]:
-    async def one(address: str) -> pb.StatusResponse | None:
+def _call_members(
+    layout: Layout, config: ClusterConfig, method: str, request: Message, timeout_s: float, only: str = ""
+) -> dict[str, bytes | None]:
+    """Call a Maintenance method on every member, or `only` on one. The result is None for a member that fails."""
+    topology, tls = build_topology(layout, config), client_tls(layout, config)
+    members = {name: at for name, at in member_addresses(layout, config, topology).items() if only in ("", name)}
+
+    async def call(address: str) -> bytes | None:
         channel = Http2Network().dial(address, tls)
         try:
-            data = await channel.unary("/etcdserverpb.Maintenance/Status", b"", timeout_s=REQUEST_TIMEOUT_S)
+            path = f"/etcdserverpb.Maintenance/{method}"
+            return await channel.unary(path, request.SerializeToString(), timeout_s=timeout_s)
         except RpcError:
             return None
         finally:
             await channel.close()
-        return pb.StatusResponse.FromString(data)
 
-    return await asyncio.gather(*map(one, addresses))
+    async def call_all() -> dict[str, bytes | None]:
+        return dict(zip(members, await asyncio.gather(*map(call, members.values())), strict=True))
+
+    namespace = topology.control_planes[0].namespace
+    return (
+        netns.run_in_namespace(namespace, lambda: asyncio.run(call_all())) if namespace else asyncio.run(call_all())
+    )
 
 
 def client_tls(layout: Layout, config: ClusterConfig) -> Tls | None:
