@@ -113,7 +113,7 @@ class Member:
         self._leader = ""
         """The leader that `_after_step` last saw. When it changes, waiting reads and writes are retried."""
         self._url_publisher = ClientUrlPublisher(config, self.state_machine, self.propose)
-        self._was_corrupt = False
+        self._was_diverged = False
         self._background: dict[asyncio.Task[None], None] = {}
         """The background tasks, which are cancelled when the member stops."""
 
@@ -329,8 +329,8 @@ class Member:
     def _sweep(self) -> None:
         self._batcher.expire_waiting()
         self._reads.expire_overdue()
-        self._follow_corrupt_alarm()
-        if self.raft.is_leader and not self._was_corrupt:
+        self._follow_divergence_alarm()
+        if self.raft.is_leader and not self._was_diverged:
             self._leases.revoke_expired()
         self._data_check.poll()
         if self.raft.leader and self._url_publisher.needs_publishing and self.server is not None:
@@ -343,14 +343,14 @@ class Member:
         if self._wal.since_snapshot_bytes > limit or is_overdue or self._snapshots.is_wanted:
             self.raft.request_snapshot()
 
-    def _follow_corrupt_alarm(self) -> None:
-        """End watches under a CORRUPT alarm, and renew all leases after it, because clients could not."""
-        if self.state_machine.is_corrupt:
+    def _follow_divergence_alarm(self) -> None:
+        """End watches while the members differ, and renew all leases afterwards, because clients could not."""
+        if self.state_machine.is_diverged:
             for stream in list(self.watch_hub.streams):
                 stream.close()
-        elif self._was_corrupt and self.raft.is_leader:
+        elif self._was_diverged and self.raft.is_leader:
             self._leases.promote()
-        self._was_corrupt = self.state_machine.is_corrupt
+        self._was_diverged = self.state_machine.is_diverged
 
     def _spawn(self, work: object) -> asyncio.Task[None]:
         task: asyncio.Task[None] = background.spawn(work, "member job")  # type: ignore[arg-type]

@@ -103,7 +103,7 @@ class DataCheck:
 
     def poll(self) -> None:
         """Start a check if one is due."""
-        if self._machine.is_corrupt:
+        if self._machine.is_diverged:
             self._due_s = 0.0  # an alarm that is cleared too early returns at once
             return
         is_idle = self._task is None or self._task.done()
@@ -128,7 +128,7 @@ class DataCheck:
         if not result.done():
             raise errors.learner_not_ready()
         self._promotion, found = None, result.result()
-        if self._machine.is_corrupt:
+        if self._machine.is_diverged:
             raise errors.corrupt_cluster()
         own = self._membership.own_key
         if found is not None and found.differ([own, learner]):

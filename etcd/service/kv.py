@@ -50,7 +50,7 @@ class KvService:
             if not request.serializable:
                 await self._store.read_barrier()
             machine = self._store.state_machine
-            machine.require_not_corrupt()
+            machine.require_not_diverged()
             if machine.users.enabled:
                 await self._access.wait_for_token(call)
                 machine.users.require_read(self._access.authenticate(call), request.key, request.range_end)
@@ -84,7 +84,7 @@ class KvService:
                 if not plan.is_serializable:
                     await self._store.read_barrier()
                 machine = self._store.state_machine
-                machine.require_not_corrupt()
+                machine.require_not_diverged()
                 if machine.users.enabled:
                     await self._access.wait_for_token(call)
                     check_txn_permission(machine.users, machine.leases, self._access.authenticate(call), plan)

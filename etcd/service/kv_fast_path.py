@@ -146,7 +146,7 @@ class KvFastPath:
         self._request_bytes = 0
         try:
             await self._store.read_barrier()
-            self._store.state_machine.require_not_corrupt()
+            self._store.state_machine.require_not_diverged()
             if self._store.state_machine.users.enabled:
                 raise errors.user_name_empty()  # authentication was enabled in the meantime
         except EtcdError as error:

@@ -30,7 +30,7 @@ class WatchService:
         responses.
         """
         machine = self._store.state_machine
-        if machine.is_corrupt:
+        if machine.is_diverged:
             raise to_rpc_error(errors.corrupt_cluster())
         stream = self._store.watch_hub.open_stream()
         reader = asyncio.get_running_loop().create_task(self._read(requests, stream, call))
@@ -40,7 +40,7 @@ class WatchService:
             if reader.done() and not reader.cancelled() and reader.exception() is not None:
                 await reader
             # A member closes streams when it stops, and an error makes clients reconnect. A clean end would be final.
-            raise to_rpc_error(errors.corrupt_cluster() if machine.is_corrupt else errors.server_stopped())
+            raise to_rpc_error(errors.corrupt_cluster() if machine.is_diverged else errors.server_stopped())
         finally:
             reader.cancel()
             stream.close()

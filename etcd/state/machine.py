@@ -169,13 +169,16 @@ class StateMachine:
         )
 
     @property
-    def is_corrupt(self) -> bool:
-        """Whether a CORRUPT alarm is active, under which reads and writes are rejected."""
-        return bool(self.alarms) and any(kind == pb.CORRUPT for _, kind in self.alarms)
+    def is_diverged(self) -> bool:
+        """Whether the members were found to differ, so that reads are rejected too.
 
-    def require_not_corrupt(self) -> None:
-        """Raise EtcdError if a CORRUPT alarm is active."""
-        if self.is_corrupt:
+        Under a CORRUPT alarm for one member, which only a client raises, etcd still serves reads.
+        """
+        return DIVERGENCE_ALARM in self.alarms
+
+    def require_not_diverged(self) -> None:
+        """Raise EtcdError if the members were found to differ."""
+        if self.is_diverged:
             raise errors.corrupt_cluster()
 
     def encode_header(self, revision: int | None = None) -> bytes:

@@ -34,7 +34,8 @@ async def _linearizable_read(store: EtcdBackend) -> None:
 
 
 async def _no_corruption(store: EtcdBackend) -> None:
-    store.state_machine.require_not_corrupt()
+    if any(kind == pb.CORRUPT for _, kind in store.state_machine.alarms):
+        raise errors.corrupt_cluster()
 
 
 async def _no_learner(store: EtcdBackend) -> None:

@@ -55,7 +55,7 @@ async def test_lagging_member_rejects_writes_after_a_corrupt_alarm() -> None:
     assert not cluster.members[lagging].state_machine.alarms
     with pytest.raises(RpcError, match="corrupt cluster"):
         await put(client, NAMES.index(lagging), b"k")
-    assert b"k" not in cluster.members[leader].state_machine.history.current
+    assert await get(client, NAMES.index(leader), b"k") == []
     await set_alarm(lagging, "DEACTIVATE")
     await put(client, NAMES.index(lagging), b"k")
     await cluster.close()
