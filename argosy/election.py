@@ -93,6 +93,11 @@ class LeaderElector:
         return max(0.0, self._lead_until_s - self._host.clock.monotonic())
 
     @property
+    def unchanged_for_s(self) -> float:
+        """The seconds since this candidate last saw the Lease change, or infinity if it has never seen the Lease."""
+        return math.inf if self._observed_lease is None else self._host.clock.monotonic() - self._observed_at_s
+
+    @property
     def transitions(self) -> int:
         """How many times the Lease had changed hands when this candidate last saw it."""
         return int(meta.spec(self._observed_lease or {}).get("leaseTransitions") or 0)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import socket
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from typing import Final
 
 from argosy.base.descriptors import wait_readable
@@ -19,6 +19,7 @@ ETHER_ARP: Final = 0x0806
 PROBE_COUNT: Final = 3
 PROBE_TIMEOUT_S: Final = 0.1
 _REQUEST: Final = bytes.fromhex("0001080006040001")
+_SENDER_MAC: Final = slice(22, 28)
 _SENDER: Final = slice(28, 32)
 _MAX_FRAMES: Final = 100
 """The most frames read per probe. Other hosts' requests arrive on the same socket."""
@@ -67,8 +68,11 @@ def announce_addresses(device: str, addresses: Iterable[str]) -> None:
                 sock.send(gratuitous_arp_frame(mac, address))
 
 
-def is_address_in_use(device: str, address: str) -> bool:
-    """Return whether another machine responds to probes for the address. Raises OSError if probing fails."""
+def is_address_in_use(device: str, address: str, own_macs: Container[str] = ()) -> bool:
+    """Return whether another machine responds to probes for the address. Raises OSError if probing fails.
+
+    Responses from `own_macs`, given as `ip link` prints them, do not count.
+    """
     with _arp_socket(device) as (sock, mac):
         if ":" in address:
             return _is_advertised(device, mac, address)
@@ -77,7 +81,8 @@ def is_address_in_use(device: str, address: str) -> bool:
             for _ in range(_MAX_FRAMES):
                 if not wait_readable(sock, timeout_s=PROBE_TIMEOUT_S):
                     break
-                if sock.recv(64)[_SENDER] == socket.inet_aton(address):
+                frame = sock.recv(64)
+                if frame[_SENDER] == socket.inet_aton(address) and frame[_SENDER_MAC].hex(":") not in own_macs:
                     return True
     return False
 

@@ -11,6 +11,7 @@ from argosy.deploy.failover.config import Config
 from argosy.deploy.failover.control_plane_tracker import ControlPlaneTracker
 from argosy.deploy.failover.endpoints import EndpointReconciler
 from argosy.deploy.failover.probes import ControlPlaneProber
+from argosy.deploy.failover.surroundings import MachineSurroundings
 from argosy.deploy.failover.virtual_ip import VirtualIpHolder
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec.layout import Layout
@@ -29,7 +30,8 @@ async def main(config: Config) -> None:
         parts: list[Runnable] = [roster, probes, EndpointReconciler(config, host.clock, client, probes)]
         if config.virtual_ip:
             address = VirtualIp(config.virtual_ip, config.address)
-            parts.append(VirtualIpHolder(config, host, client, address, probes.is_down))
+            world = MachineSurroundings(config, client, address, roster.addresses)
+            parts.append(VirtualIpHolder(config, host, client, address, probes.is_down, world))
         await run_until_signal(run_together(*parts))
 
 

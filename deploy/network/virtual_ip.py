@@ -16,7 +16,7 @@ from argosy.deploy.network.machine_network import HostAddressError
 from argosy.wire import floating_ip
 
 LEASE_NAME: Final = "argosy-virtual-ip"
-"""The Lease in kube-system whose holder is the address of the machine with the virtual IP."""
+"""The Lease in kube-system whose holder, while it is renewed, is the machine with the virtual IP."""
 
 
 class VirtualIp:
@@ -32,6 +32,9 @@ class VirtualIp:
             raise HostAddressError(f"this machine does not have the address {own}")
         self._device, network = found[own]
         self._address = address
+        # Linux answers ARP requests for an address on all devices that are attached to the subnet.
+        links = json.loads(netns.run_command(["ip", "-json", "link", "show"]))
+        self._own_macs = {link["address"] for link in links if "address" in link}
         self._is_here = address in found
         self._named = f"{address}/{network.prefixlen} dev {self._device}"
         ends = (network.network_address, network.broadcast_address)
@@ -41,6 +44,10 @@ class VirtualIp:
     def is_in_use(self) -> bool:
         """Return whether any machine, including this one, has the address. Raises OSError."""
         return self._is_here or floating_ip.is_address_in_use(self._device, self._address)
+
+    def is_on_another_machine(self) -> bool:
+        """Return whether another machine has the address, even if this one has it too. Raises OSError."""
+        return floating_ip.is_address_in_use(self._device, self._address, self._own_macs)
 
     def assign(self, lifetime_s: int) -> None:
         """Add the virtual IP to this machine for `lifetime_s` seconds, after which the kernel removes it. Raises
