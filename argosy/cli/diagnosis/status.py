@@ -65,9 +65,9 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
         from argosy.deploy.lifecycle import control_plane_states
 
         report["endpoint"] = str(config.endpoint)
-        report["control_planes"] = [
-            asdict(item) for item in control_plane_states.probe_control_planes(layout, config)
-        ]
+        probed = control_plane_states.probe_control_planes(layout, config, config.endpoint)
+        report["endpoint_state"] = probed.state
+        report["control_planes"] = [asdict(item) for item in probed.planes]
     ending = certificates.find_expiring(layout, config, real_host())
     report["ending_certificates"] = {path: rfc3339(end_s) for path, end_s in ending.items()}
     if as_json:
@@ -91,6 +91,11 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     if state == "stopping":
         raise launch.LaunchError(
             f"cluster {name!r} is stopping; run `argosy stop{cluster_name_flag(name)}` to wait until it has stopped"
+        )
+    if config.endpoint is not None and config.endpoint.is_virtual and report["endpoint_state"] == "Unreachable":
+        raise launch.LaunchError(
+            f"no control plane serves the virtual IP {config.endpoint.host}; it needs one that is Ready. If one is, "
+            f"run `argosy logs failover-1{cluster_name_flag(name)}` on it to see why"
         )
 
 
@@ -201,12 +206,16 @@ def _joined_node_entry(node: JsonObject) -> dict[str, Any]:
     }
 
 
-def _print_planes(planes: Sequence[dict[str, Any]], endpoint: str) -> None:
+def _print_planes(planes: Sequence[dict[str, Any]], endpoint: str, endpoint_state: str) -> None:
     lines = [("CONTROL PLANE", "STORE", "STATE", "HOLDS")]
     for item in planes:
         holds = endpoint if item["has_virtual_ip"] else "-"
         lines.append((item["address"], item["member"] or "-", item["state"], holds))
     print_table(lines)
+    if endpoint_state == "Unreachable":
+        print(f"\nNo API server responds at {endpoint}.")
+    elif endpoint_state == "NotReady":
+        print(f"\nThe API server that responds at {endpoint} is not ready.")
     print()
 
 
@@ -244,7 +253,7 @@ def _print(report: dict[str, Any]) -> None:
         print(f"\n{text}")
     print()
     if "control_planes" in report:
-        _print_planes(report["control_planes"], report["endpoint"])
+        _print_planes(report["control_planes"], report["endpoint"], report["endpoint_state"])
     nodes = [("NODE", "STATE", "ADDRESS", "CPUS", "MEMORY")]
     for node in report["nodes"]:
         memory = f"{node['memory_bytes'] / (1 << 20):.0f} MiB"
