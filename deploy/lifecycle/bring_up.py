@@ -353,15 +353,16 @@ async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = T
     With `corrects`, update an existing object's addresses and ports, which a restore or an upgrade may have left
     stale.
     """
+    # Reading first lets a cluster start while a webhook or a quota rejects writes.
     try:
-        await resource.create(obj)
+        found = await resource.get(meta.name(obj), namespace=meta.namespace(obj))
     except ApiError as error:
-        if error.reason != "AlreadyExists":
+        if error.reason != "NotFound":
             raise
-        if corrects and obj["kind"] in _ADDRESS_KINDS:
-            found = await resource.get(obj["metadata"]["name"], namespace=obj["metadata"]["namespace"])
-            if update_addresses(found, obj):
-                await resource.update(found)
+        await resource.create(obj)
+        return True
+    if corrects and obj["kind"] in _ADDRESS_KINDS and update_addresses(found, obj):
+        await resource.update(found)
     return True
 
 

@@ -15,8 +15,14 @@ async def install(api: Client) -> bool | None:
 
     Return True once the CRDs are established, or None if the caller should try again.
     """
-    await api.clusterroles.apply(crds.CLUSTER_ROLE, force=True)
-    await api.clusterrolebindings.apply(crds.CLUSTER_ROLE_BINDING, force=True)
+    for resource, wanted in (
+        (api.clusterroles, crds.CLUSTER_ROLE),
+        (api.clusterrolebindings, crds.CLUSTER_ROLE_BINDING),
+    ):
+        # Even an apply that changes nothing would fail while a webhook rejects writes.
+        found = (await resource.list(fields=f"metadata.name={meta.name(wanted)}")).items
+        if not found or any(found[0].get(key) != wanted.get(key) for key in ("rules", "roleRef", "subjects")):
+            await resource.apply(wanted, force=True)
     return await addon_crds.install_crds(api, crds.CRDS)
 
 

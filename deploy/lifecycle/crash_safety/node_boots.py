@@ -7,6 +7,7 @@ return on that, so they compare the API with what they can see on the machine it
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from collections.abc import Collection, Sequence
 from functools import partial
@@ -30,6 +31,8 @@ from argosy.wire.rpc import RpcError
 POD_RESTART_TIMEOUT_S: Final = 30.0
 """How long containers get to run again. One that takes longer is the workload's problem and fails no command."""
 POLL_S: Final = 0.1
+DRY_RUN_TIMEOUT_S: Final = 15.0
+"""More than a webhook's default timeout."""
 _STARTING: Final = ("ContainerCreating", "PodInitializing", "CrashLoopBackOff")
 """Reasons of a waiting container that do not mean that its start has failed in this boot."""
 
@@ -51,12 +54,31 @@ async def wait_for_nodes_ready(
 
     # The first wait is a watch, which costs nothing while new nodes boot. The second sees only fresh conditions.
     await sandbox_check.wait_for_sandboxes(layout, names, lambda: cluster_nodes.running_pids(layout), timeout_s)
-    await bring_up.wait_for_nodes(api, names, timeout_s, own_cni=config.has_builtin_cni)
-    for name in names:
-        await bring_up.retry_until_done(
-            partial(has_reported, name), f"the kubelet of node {name} does not respond", timeout_s
-        )
-    await bring_up.wait_for_nodes(api, names, timeout_s, own_cni=config.has_builtin_cni)
+    try:
+        await bring_up.wait_for_nodes(api, names, timeout_s, own_cni=config.has_builtin_cni)
+        for name in names:
+            await bring_up.retry_until_done(
+                partial(has_reported, name), f"the kubelet of node {name} does not respond", timeout_s
+            )
+        await bring_up.wait_for_nodes(api, names, timeout_s, own_cni=config.has_builtin_cni)
+    except bring_up.StartupTimeoutError as error:
+        if rejection := await _find_rejection(api, names[0]):
+            raise bring_up.StartupTimeoutError(
+                f"{error}. The API server runs, but rejects changes to the Node: {rejection}"
+            ) from None
+        raise
+
+
+async def _find_rejection(api: Client, name: str) -> str:
+    """Return the error with which admission, such as a broken webhook, rejects a dry run on a Node, or ""."""
+    with contextlib.suppress(ApiError, TimeoutError):
+        async with asyncio.timeout(DRY_RUN_TIMEOUT_S):
+            await api.nodes.get(name)
+            try:
+                await api.nodes.patch(name, {}, dry_run=True)
+            except ApiError as error:
+                return error.message
+    return ""
 
 
 async def wait_for_restarted_pods(api: Client, layout: Layout, names: Sequence[str]) -> list[str]:
