@@ -6,7 +6,8 @@ from tests.sim.administration import planted_bugs, steps
 from tests.sim.administration.runner import StepFailed
 from tests.sim.administration.simulated import STEPS, run_seed
 
-SEEDS = range(5)
+SEEDS = (0, 2, 3, 7)
+"""These together have every kind of step. `make soak` runs many more."""
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -34,9 +35,11 @@ def find_failure(bug: str, text: str) -> tuple[int, str]:
 @pytest.mark.parametrize(
     ("bug", "text"),
     [
-        ("join-without-restored-data", "returns other keys"),
+        ("join-without-restored-data", "the learner is not promoted"),
+        ("unchecked-join-without-restored-data", "returns other keys"),
         ("restore-without-leases", "returns other leases"),
         ("restore-without-history", "compacted at"),
+        ("late-digest", "has a CORRUPT alarm"),
         ("brief-alarm", "has a CORRUPT alarm"),
     ],
 )

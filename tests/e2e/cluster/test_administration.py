@@ -24,8 +24,8 @@ from tests.sim.administration.model import Model
 from tests.sim.administration.runner import run_plan
 
 SOAK_SEEDS, SOAK_LENGTH = range(6), 12
-WITHOUT_COMMAND = (steps.Import, steps.Stop)
-"""No command imports a snapshot into a cluster, or keeps one member stopped."""
+SIMULATED_ONLY = (steps.Import, steps.Stop, steps.Wait)
+"""No command imports a snapshot into a cluster or keeps one member stopped, and waiting would take a minute."""
 TIMEOUT_S = 180.0
 EARLIER_RESTORE = f"""
 import sys
@@ -124,4 +124,4 @@ def test_members_that_join_a_restored_cluster_match_the_model(request: pytest.Fi
 @pytest.mark.soak
 @pytest.mark.parametrize("seed", SOAK_SEEDS)
 def test_every_member_matches_the_model_after_each_command(seed: int, request: pytest.FixtureRequest) -> None:
-    run_on_real_cluster(steps.generate_plan(seed, SOAK_LENGTH, WITHOUT_COMMAND), request)
+    run_on_real_cluster(steps.generate_plan(seed, SOAK_LENGTH, SIMULATED_ONLY), request)

@@ -17,6 +17,7 @@ from argosy.deploy.lifecycle.store.cluster_service import EtcdClusterClient
 from argosy.deploy.spec.topology import EtcdMemberLocation
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.admission import MemberRemovedError
+from argosy.etcd.consensus.data_check import CHECK_PERIOD_S
 from argosy.etcd.member import Member
 from argosy.etcd.sim_member import create_sim_member
 from argosy.etcd.snapshot_file import restore
@@ -117,6 +118,8 @@ class SimulatedCluster:
             case steps.RestartAll():
                 await asyncio.gather(*map(self._stop, list(self._running)))
                 self.start_all()
+            case steps.Wait():
+                await asyncio.sleep(CHECK_PERIOD_S + 1)
 
     async def _write_other_keys(self) -> None:
         """Keep writing during a step, as an API server does."""

@@ -91,7 +91,12 @@ class RestartAll:
     """Stop all members, and then start them."""
 
 
-Step = Write | Compact | BackUp | Restore | Import | Add | Replace | Remove | Stop | Start | Crash | RestartAll
+@dataclass(frozen=True)
+class Wait:
+    """Leave the cluster alone until its members have compared their data."""
+
+
+Step = Write | Compact | BackUp | Restore | Import | Add | Replace | Remove | Stop | Start | Crash | RestartAll | Wait
 
 WEIGHTS = {
     BackUp: 3,
@@ -105,6 +110,7 @@ WEIGHTS = {
     Start: 6,
     Crash: 1,
     RestartAll: 2,
+    Wait: 1,
 }
 
 
@@ -196,6 +202,7 @@ def generate_plan(seed: int, length: int, without: tuple[type, ...] = ()) -> Pla
             Import(rng.choice((1, 3)), rng.choice((0, 1000)), is_earlier),
             Compact(rng.choice((30, 70, 100))),
             RestartAll(),
+            Wait(),
             *roster.list_changes(),
         ]
         kinds = [kind for kind in dict.fromkeys(map(type, possible)) if kind not in without]
