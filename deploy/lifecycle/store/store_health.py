@@ -195,7 +195,7 @@ def diagnose_statuses(
 ) -> Iterator[EtcdProblem]:
     """Yield the problems in the members' statuses, where None means no response.
 
-    `is_builtin` is False for external etcd. The built-in one's alarm for members that differ is left to `describe_divergence`.
+    `is_builtin` is False for external etcd. Members that differ are left to `describe_divergence`.
     """
     answers = {name: status for name, status in found.items() if status is not None}
     alone = tuple(name for name, answer in answers.items() if not answer.leader)

@@ -13,7 +13,7 @@ from argosy.pb import users_pb2
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
-from tests.unit.etcd.sim_cluster import NAMES, Cluster, put, start_cluster
+from tests.unit.etcd.sim_cluster import NAMES, Cluster, get, put, start_cluster
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 
 
