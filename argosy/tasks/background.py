@@ -70,6 +70,18 @@ def spawn_essential(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
     return task
 
 
+def spawn_in(group: asyncio.TaskGroup, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    """Start a task in a group from outside its block. Raises RuntimeError if the group is ending or has ended.
+
+    Before Python 3.13, a group leaves a coroutine that it rejects open, which warns that it was never awaited.
+    """
+    try:
+        return group.create_task(work)
+    except RuntimeError:
+        work.close()
+        raise
+
+
 def spawn_restarting(loop: Callable[[], Awaitable[object]], name: str) -> asyncio.Task[None]:
     """Start a task that runs `loop()` until it returns, and restarts it after each failure."""
     return spawn(run_with_restarts(loop, name), name)

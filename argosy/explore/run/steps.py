@@ -24,6 +24,7 @@ from argosy.explore.run.world import World
 from argosy.explore.scenario import SETUP_KINDS
 from argosy.host import RealClock
 from argosy.objects import meta
+from argosy.tasks import background
 
 MAX_RESPONSE_HOLD_S: Final = 20.0
 """How long a response is held back at most, which is below the timeouts of clients and of the API server."""
@@ -107,7 +108,7 @@ class Steps:
         """
         await self.wait()
         if self._injection.is_holding:
-            self._pending = self.tasks.create_task(self._release_early())
+            self._pending = background.spawn_in(self.tasks, self._release_early())
             await self.wait()
 
     async def handle_scenario(self, request: ApiRequest) -> PipelineResult:
@@ -147,7 +148,7 @@ class Steps:
         is_waiting = self._world.activity.elapsed_s - (self._first_read_s or float("inf")) > SCENARIO_WAIT_S
         if is_waiting and self._injection.is_holding and self._pending is not None and self._pending.done():
             self.saw_unsettled_cluster = True
-            self._pending = self.tasks.create_task(self._release_early())
+            self._pending = background.spawn_in(self.tasks, self._release_early())
 
     async def _pass_on(self, request: ApiRequest) -> PipelineResult:
         result, written = await self._world.tracer.handle_scenario(request)
@@ -177,7 +178,7 @@ class Steps:
         step.written = list(self._written)
         self._world.trace.steps.append(step)
         self._world.activity.reset()
-        self._pending = self.tasks.create_task(self._settle(is_last=is_last))
+        self._pending = background.spawn_in(self.tasks, self._settle(is_last=is_last))
 
     async def _settle(self, *, is_last: bool) -> None:
         index = len(self._world.trace.steps) - 1

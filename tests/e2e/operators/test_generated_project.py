@@ -20,6 +20,7 @@ BLANK = ("patch", "website/hello", "--type=merge", "-p", '{"spec": {"text": " "}
 def python(directory: Path, *words: str) -> str:
     done = subprocess.run([sys.executable, "-m", *words], cwd=directory, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
+    assert "RuntimeWarning" not in done.stdout + done.stderr
     return done.stdout
 
 

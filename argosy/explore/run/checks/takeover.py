@@ -13,6 +13,7 @@ from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.sandbox import count_failed_connections
 from argosy.explore.run.world import RunFinished
 from argosy.objects.errors import ApiError
+from argosy.tasks import background
 
 _CHECKS: Final[dict[str, Callable[[Branch], Awaitable[None]]]] = {
     **dict.fromkeys(CHECKS["clean-run"], clean_run.check_problem),
@@ -48,7 +49,7 @@ class Takeover:
             return
         # The caller may be serving a script's request, where an exception would not end the run.
         if self._task is None or self._task.done():
-            self._task = self.tasks.create_task(self._check())
+            self._task = background.spawn_in(self.tasks, self._check())
         await self.wait()
 
     async def wait(self) -> None:
