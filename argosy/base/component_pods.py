@@ -26,6 +26,8 @@ CNI_NAME: Final = "kindnet"
 WORKLOAD_KINDS: Final = {DNS_NAME: "Deployment", PROXY_NAME: "DaemonSet", CNI_NAME: "DaemonSet"}
 """The components that have a workload. The others are static pods upstream."""
 RESTARTED_AT_ANNOTATION: Final = "kubectl.kubernetes.io/restartedAt"
+NODE_LOST_REASON: Final = "NodeLost"
+"""The reason of a pod's Ready condition if the process's whole node or machine is down."""
 SUPERVISOR_USER: Final = "system:argosy-supervisor"
 
 
@@ -42,6 +44,16 @@ def is_component_pod(pod: Mapping[str, Any]) -> bool:
 def process_name(pod: Mapping[str, Any]) -> str:
     """Return the name of the process that a component pod stands for."""
     return str((pod["metadata"].get("annotations") or {}).get(PROCESS_ANNOTATION, ""))
+
+
+def node_pod_name(component: str, node: str) -> str:
+    """Return the name of the pod that stands for a node's `kube-proxy` or `kindnet`."""
+    return f"{component}-{node}"
+
+
+def node_name(pod: Mapping[str, Any]) -> str:
+    """Return the node inside which a component pod's process runs, or an empty string for the control plane."""
+    return process_name(pod).rpartition("/")[0]
 
 
 def machine_address(pod: Mapping[str, Any]) -> str:

@@ -7,11 +7,13 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
+from argosy.base import component_pods
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Explanation, Finding, FindingReason
 from argosy.why.rules import (
     autoscaler,
+    component,
     custom,
     deletion,
     devices,
@@ -78,6 +80,8 @@ _KIND_RANKS: Final = {kind: rank for rank, kind in enumerate(RULES_BY_KIND)}
 
 def explain(snapshot: Snapshot, obj: JsonObject) -> Explanation:
     """Explain whether `obj` is healthy, and if not, why. It must have `apiVersion` and `kind`."""
+    if object_kind(obj) == "Node":
+        node.fetch_proxy_pod(snapshot, meta.name(obj))
     reported = _explanation(obj, _diagnose(snapshot, obj))
     return replace(reported, events=_last_events(snapshot, obj, reported.findings)) if reported.findings else reported
 
@@ -162,7 +166,7 @@ def _candidates(snapshot: Snapshot, namespace: str, kinds: Sequence[str]) -> lis
 
 
 def _find_unhealthy(
-    snapshot: Snapshot, namespace: str, kinds: Sequence[str] = ()
+    snapshot: Snapshot, namespace: str, kinds: Sequence[str] = (), *, shows_nodes: bool = True
 ) -> Iterator[tuple[str, Explanation]]:
     pods = []
     for obj in sorted(_candidates(snapshot, namespace, kinds), key=meta.key):
@@ -173,6 +177,8 @@ def _find_unhealthy(
             pods.append(obj)
         elif kind != "Namespace" or meta.is_deleting(obj):
             verdict = _diagnose(snapshot, obj)
+            if shows_nodes and not kinds and component_pods.is_component_workload(kind, obj):
+                verdict = verdict._replace(findings=component.omit_lost_nodes(snapshot, verdict.findings))
             if verdict.findings and (kinds or not verdict.may_be_intentional):
                 yield kind, _explanation(obj, verdict)
     for group in pod.group_by_problem(snapshot, pods):
@@ -189,6 +195,8 @@ def _is_reported_under_owner(snapshot: Snapshot, obj: JsonObject) -> bool:
 
     It is not if the owner is being deleted, or if finalizers block the object's own deletion.
     """
+    if object_kind(obj) == "Pod" and component_pods.is_component_pod(obj):
+        return component.has_workload(snapshot, obj)
     ref = meta.controller_of(obj)
     if ref is None or object_kind(obj) not in ("Pod", "ReplicaSet", "Job", "ResourceClaim"):
         return False
@@ -220,7 +228,8 @@ def _diagnose(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...] = 
     if kind == "ConfigMap" and autoscaler.is_status(obj):
         return autoscaler.diagnose_status(snapshot, obj)
     if kind == "Namespace":
-        inside = [reported for _, reported in _find_unhealthy(snapshot, meta.name(obj)) if reported.namespace]
+        inside = [reported for _, reported in _find_unhealthy(snapshot, meta.name(obj), shows_nodes=False)]
+        inside = [reported for reported in inside if reported.namespace]
         summary = (
             f"it contains {pluralize(len(inside), 'unhealthy object')}"
             if inside

@@ -184,10 +184,14 @@ class Snapshot:
 
         An object that was not fetched is added to `missing_lookups`, so that it can be fetched later.
         """
-        found = self._objects.get((kind, namespace), {}).get(f"{namespace}/{name}" if namespace else name)
+        found = self.peek(kind, namespace, name)
         if found is None and name:
             self.has_fetched(kind, namespace, name)
         return found
+
+    def peek(self, kind: str, namespace: str, name: str) -> JsonObject | None:
+        """Return an object if the snapshot has it, without asking for it to be fetched."""
+        return self._objects.get((kind, namespace), {}).get(f"{namespace}/{name}" if namespace else name)
 
     def is_known_missing(self, kind: str, namespace: str, name: str) -> bool:
         """Return whether the object is known not to exist."""

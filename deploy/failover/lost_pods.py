@@ -28,7 +28,7 @@ async def mark_lost_pods(client: Client, planes: Collection[str], live: Collecti
             message = f"the API server or etcd member of the control plane {machine} is unreachable"
             listed_conditions = status["conditions"]
             for name in ("Ready", "ContainersReady"):
-                lost = conditions.new_condition(name, False, now, "NodeLost", message)
+                lost = conditions.new_condition(name, False, now, component_pods.NODE_LOST_REASON, message)
                 listed_conditions = conditions.with_condition(listed_conditions, lost)
             containers = [{**item, "ready": False} for item in status.get("containerStatuses") or ()]
             changes = {"conditions": listed_conditions, "containerStatuses": containers}

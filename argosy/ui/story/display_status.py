@@ -51,7 +51,11 @@ def _pod(pod: JsonObject, tracks: ObjectTracker) -> DisplayStatus:
         tone = "busy" if word in _STARTING or word.removeprefix("Init:")[:1].isdigit() else "bad"
     look = {"tone": tone, "word": word, "restarts": summary.restarts}
     if component_pods.is_component_pod(pod):
-        return {**look, "process": True}
+        if (conditions.get(pod, "Ready") or {}).get("reason") == component_pods.NODE_LOST_REASON:
+            look |= {"tone": "bad", "word": component_pods.NODE_LOST_REASON}
+        name = component_pods.component_name(pod)
+        workload = tracks.find_by_name(component_pods.WORKLOAD_KINDS.get(name, ""), meta.namespace(pod), name)
+        return {**look, "process": True, **({"owner": workload.id} if workload else {})}
     node = tracks.find_by_name("Node", "", meta.spec(pod).get("nodeName", ""))
     return look if node is None else {**look, "node": node.id}
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.base import component_pods
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from argosy.pod_network import third_party_cni
@@ -59,13 +60,49 @@ def explain_node_down(snapshot: Snapshot, name: str) -> Finding | None:
             evidence,
             *next_step,
         )
+    cause = "its kubelet has stopped reporting status" if ready else "its kubelet has never reported status"
+    return _build_lost_finding(snapshot, name, cause, evidence)
+
+
+def _build_lost_finding(snapshot: Snapshot, name: str, cause: str, evidence: tuple[str, ...]) -> Finding:
     advice = (
         f"check whether it crashed or is unreachable; `{snapshot.argosy_command('node', 'start', name)}` restarts it"
     )
-    cause = "its kubelet has stopped reporting status" if ready else "its kubelet has never reported status"
-    return Finding(
-        FindingReason.NODE, format_object_name(node), cause, evidence, advice, snapshot.argosy_command("status")
-    )
+    subject = format_kind_name("Node", name)
+    return Finding(FindingReason.NODE, subject, cause, evidence, advice, snapshot.argosy_command("status"))
+
+
+def explain_lost_node(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
+    """Return the problem of the node that runs a component pod's process, if that node is at fault.
+
+    The supervisor sees a node stop at once, whereas the Node stays Ready until its Lease expires.
+    """
+    name, ready = component_pods.node_name(pod), conditions.get(pod, "Ready") or {}
+    if not name or ready.get("status") == "True":
+        return None
+    node = snapshot.get("Node", "", name)
+    if ready.get("reason") != component_pods.NODE_LOST_REASON:
+        is_silent = node is not None and (conditions.get(node, "Ready") or {}).get("status") == "Unknown"
+        return explain_node_down(snapshot, name) if is_silent else None
+    if node is not None and (known := explain_node_down(snapshot, name)):
+        return known
+    cause = str(ready.get("message")).replace(f"its node {name}", "it")
+    evidence = f"the supervisor noticed this {snapshot.format_age(ready.get('lastTransitionTime'))} ago"
+    return _build_lost_finding(snapshot, name, cause, (evidence,))
+
+
+def fetch_proxy_pod(snapshot: Snapshot, name: str) -> None:
+    """Ask for the pod that shows a crash of the named node first. Not everyone may read it, so rules only peek."""
+    pod_name = component_pods.node_pod_name(component_pods.PROXY_NAME, name)
+    snapshot.has_fetched("Pod", component_pods.NAMESPACE, pod_name)
+
+
+def _explain_recent_loss(snapshot: Snapshot, name: str) -> Finding | None:
+    for component in (component_pods.PROXY_NAME, component_pods.CNI_NAME):
+        pod = snapshot.peek("Pod", component_pods.NAMESPACE, component_pods.node_pod_name(component, name))
+        if pod is not None and component_pods.is_component_pod(pod):
+            return explain_lost_node(snapshot, pod)
+    return None
 
 
 def diagnose_node(snapshot: Snapshot, node: JsonObject) -> RuleResult:
@@ -78,6 +115,8 @@ def diagnose_node(snapshot: Snapshot, node: JsonObject) -> RuleResult:
             pod for pod in snapshot.pods_on_node(name) if meta.status(pod).get("phase") not in ("Succeeded", "Failed")
         ]
         return RuleResult(f"NotReady, with {pluralize(len(pods), 'pod')} on it" if pods else "NotReady", [gone])
+    if lost := _explain_recent_loss(snapshot, name):
+        return RuleResult("not working, although it is still marked Ready", [lost])
     found = pod_network.diagnose_node_network(snapshot, node)
     explained = [NETWORK_UNAVAILABLE] if found else []
     for kind, cause in _PRESSURES.items():

@@ -36,6 +36,8 @@ class ProcessState(NamedTuple):
     pid: int = 0
     restarts: int = 0
     last_exit: str = ""
+    node_problem: str = ""
+    """Why the process's whole node is not working, such as "is down". The process is then not to blame."""
 
 
 def list_components(config: ClusterConfig, topology: Topology, specs: Iterable[ProcessSpec]) -> list[Component]:
@@ -66,7 +68,7 @@ class ProxyFinder:
         """Return the proxy's state with its PID on the host. `node` is None if the node has been stopped."""
         if node is None or not node.pid:
             is_booting = node is not None and not node.last_exit
-            return ProcessState(0, self._state.restarts, "" if is_booting else "its node is down")
+            return ProcessState(0, self._state.restarts, node_problem="" if is_booting else "is down")
         if not children.is_still_running(self._state.pid, self._start_ticks):
             self._state = ProcessState()
             for service in read_service_statuses(f"/proc/{node.pid}/root"):
@@ -74,6 +76,8 @@ class ProxyFinder:
                     pid = map_to_host_pids(node.pid).get(service["pid"], 0)
                     self._state = ProcessState(pid, service["restarts"], service["exit"])
             self._start_ticks = children.read_start_ticks(self._state.pid)
+        if children.is_stopped(self._state.pid) and children.is_stopped(node.pid):
+            return self._state._replace(node_problem="is paused")
         return self._state
 
     def kill(self) -> None:

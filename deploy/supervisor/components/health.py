@@ -73,6 +73,8 @@ class HealthTracker:
                 self._exited_at = rfc3339(now_s) if last_exit else ""
             self._started_at = rfc3339(now_s - status.read_cpu_and_uptime(pid)[1]) if pid else ""
             self._pid, self._passed_s, self._failures = pid, None, 0
+        if isinstance(unit, ProcessState) and unit.node_problem:
+            return ProcessHealth(self._ip, unit.node_problem, self._started_at, restarts, pid=pid, is_node_lost=True)
         if not pid:
             problem = f"is not running ({last_exit})" if last_exit else STARTING
         elif pid == self._killed_pid:

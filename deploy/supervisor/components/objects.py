@@ -50,6 +50,8 @@ class ProcessHealth:
     """How it last exited, as in `Unit.last_exit`."""
     exited_at: str = ""
     pid: int = 0
+    is_node_lost: bool = False
+    """Whether `problem` is that of the process's whole node."""
 
 
 def machine_address(config: ClusterConfig) -> str:
@@ -74,7 +76,7 @@ def build_pod(config: ClusterConfig, spec: ProcessSpec) -> JsonObject:
 
 def build_node_pod(component: str, node: str, process: str) -> JsonObject:
     """Return the pod that a DaemonSet would have on a node, without a status."""
-    return _build_pod(component, f"{component}-{node}", process, "")
+    return _build_pod(component, component_pods.node_pod_name(component, node), process, "")
 
 
 def _build_pod(component: str, name: str, process: str, machine: str) -> JsonObject:
@@ -101,12 +103,15 @@ def _container(component: str) -> JsonObject:
 def build_pod_status(pod: JsonObject, health: ProcessHealth, now: str) -> JsonObject:
     """Return the status that a stored pod should have. It equals the present one if nothing has changed."""
     status, is_ready = meta.status(pod), not health.problem
-    message = "" if is_ready else f"the process {component_pods.process_name(pod)} {health.problem}"
+    reason, subject = "ContainersNotReady", f"the process {component_pods.process_name(pod)}"
+    if health.is_node_lost:
+        reason, subject = component_pods.NODE_LOST_REASON, f"its node {component_pods.node_name(pod)}"
+    message = "" if is_ready else f"{subject} {health.problem}"
     listed = status.get("conditions") or []
     for name in ("Initialized", "PodScheduled"):
         listed = conditions.with_condition(listed, conditions.new_condition(name, True, now))
     for name in ("Ready", "ContainersReady"):
-        new = conditions.new_condition(name, is_ready, now, "" if is_ready else "ContainersNotReady", message)
+        new = conditions.new_condition(name, is_ready, now, "" if is_ready else reason, message)
         listed = conditions.with_condition(listed, new)
     waiting = {"reason": "CrashLoopBackOff" if health.last_exit else "ContainerCreating", "message": message}
     container = {
@@ -119,6 +124,9 @@ def build_pod_status(pod: JsonObject, health: ProcessHealth, now: str) -> JsonOb
         "state": {"running": {"startedAt": health.started_at}} if health.started_at else {"waiting": waiting},
         "lastState": {"terminated": _termination(health)} if health.last_exit else {},
     }
+    if health.is_node_lost and status.get("containerStatuses"):
+        # As upstream, a lost node's containers keep their last known state.
+        container = {**status["containerStatuses"][0], "ready": False}
     changes = {"phase": "Running", "conditions": listed, "containerStatuses": [container]}
     if health.ip:
         changes |= {"hostIP": health.ip, "hostIPs": [{"ip": health.ip}]}

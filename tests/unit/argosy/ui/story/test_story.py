@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from argosy.deploy.supervisor.components import objects
 from argosy.recording.history import resolve_patches
 from argosy.ui.story import unhealthy
 from argosy.ui.story.story import TimelineBuilder
@@ -48,6 +49,17 @@ def test_a_pod_knows_its_node_and_owner_though_their_lines_come_later() -> None:
     run.lines[1:3] = reversed(run.lines[1:3])
     part = build_story(run)
     assert [part["objects"][part["looks"][0][each]]["name"] for each in ("owner", "node")] == ["w", "node-1"]
+
+
+def test_the_proxy_of_a_crashed_node_is_shown_as_lost_under_its_daemon_set() -> None:
+    run = RecordingBuilder()
+    pod = objects.build_node_pod("kube-proxy", "a", "a/proxy")
+    status = objects.build_pod_status(pod, objects.ProcessHealth("", "is down", is_node_lost=True), "")
+    for made in (objects.build_workload("kube-proxy"), {**pod, "status": status}):
+        key = f"{made['kind'].lower()}s/kube-system/{made['metadata']['name']}"
+        run.add(1, "object", key=key, object={**made, "metadata": {**made["metadata"], "uid": key}})
+    look = last_object_summary(run)
+    assert (look["word"], build_story(run)["objects"][look["owner"]]["kind"]) == ("NodeLost", "DaemonSet")
 
 
 def test_changes_of_one_instant_can_be_told_apart() -> None:

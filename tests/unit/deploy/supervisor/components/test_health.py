@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from argosy.deploy.spec.processes import ProcessSpec
+from argosy.deploy.supervisor.components.component import ProxyFinder
 from argosy.deploy.supervisor.components.health import PROBE_PERIOD_S, HealthTracker, listen_address
 from tests.scene import real_time, scene
 
@@ -54,3 +55,10 @@ async def test_process_is_ready_only_while_it_runs_and_listens() -> None:
         assert [await problem() for _ in range(3)] == ["", "", "does not respond"]
     unit.pid, unit.last_exit = 0, "code 0"
     assert await problem() == "is not running (code 0)"
+
+
+@scene(real_time)
+async def test_the_crash_of_a_node_is_not_an_exit_of_its_proxy() -> None:
+    tracker = HealthTracker(SimpleNamespace(now=lambda: 1e9), ProcessSpec("a/proxy", "proxy", ()))
+    health = await tracker.observe(ProxyFinder().find(SimpleNamespace(pid=0, last_exit="signal SIGKILL")))
+    assert (health.problem, health.is_node_lost, health.last_exit) == ("is down", True, "")
