@@ -325,7 +325,12 @@ def mark_unready_if_starting(node: JsonObject, settings: NodeAutoscalerConfig, g
     """
     is_starting = any(is_startup_taint(taint, settings) for taint in meta.spec(node).get("taints") or ())
     lacks_driver = gpu_label in meta.labels(node) and not gpus.gpu_resource_name(node)
-    if not (is_starting or lacks_driver) or _is_silent(node):
+    return mark_unready(node) if is_starting or lacks_driver else node
+
+
+def mark_unready(node: JsonObject) -> JsonObject:
+    """Return a copy of the node with Ready set to False, or the node itself if its kubelet has stopped reporting."""
+    if _is_silent(node):
         return node
     return {**node, "status": {**meta.status(node), "conditions": [{"type": "Ready", "status": "False"}]}}
 

@@ -21,6 +21,7 @@ from argosy.control_plane.autoscaler.nodes.cluster_state import (
     creation_time_s,
     is_cluster_healthy,
     is_node_ready,
+    mark_unready,
     mark_unready_if_starting,
 )
 from argosy.control_plane.autoscaler.nodes.down import drain
@@ -32,6 +33,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     NodeLookupUser,
     NodeProvider,
     ProviderError,
+    ProviderSnapshot,
     describe_surplus,
     read_provider_snapshot,
 )
@@ -205,7 +207,7 @@ class NodeAutoscaler(Controller[Config]):
         await self._guard.observe(snapshot)
         await self._scale_down.process_finished_removals(snapshot, now_s)
         gpu_label = snapshot.gpu_label
-        report.nodes = [mark_unready_if_starting(node, self.config, gpu_label) for node in self._nodes.list()]
+        report.nodes = self._list_with_readiness(snapshot, now_s)
         states, late = self.registry.update_groups(
             snapshot, report.nodes, self._scale_down.instances_being_removed(), now_s
         )
@@ -241,6 +243,14 @@ class NodeAutoscaler(Controller[Config]):
         backoffs = {name: self.registry.backoff.get_active(name, now_s) for name in states}
         report.backoffs = {name: pause for name, pause in backoffs.items() if pause is not None}
         await self._publish(report, now_s)
+
+    def _list_with_readiness(self, snapshot: ProviderSnapshot, now_s: float) -> list[JsonObject]:
+        """Return the nodes, with those that are Ready but still starting marked as not ready."""
+        nodes = [mark_unready_if_starting(node, self.config, snapshot.gpu_label) for node in self._nodes.list()]
+        waiting = self._pods.by_index(UNSCHEDULABLE_INDEX, "")
+        requested = {name for pod in waiting for name in self._parse_pod(pod).requests}
+        awaiting = self._scale_up.find_nodes_awaiting_devices(snapshot, nodes, requested, now_s)
+        return [mark_unready(node) if meta.name(node) in awaiting else node for node in nodes]
 
     async def _scale(self, report: ScanReport, gpu_label: str, now_s: float) -> None:
         nodes = [node for node in report.nodes if not self._scale_down.is_being_removed(meta.name(node))]

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes import status
+from argosy.control_plane.autoscaler.nodes import devices, status
 from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
 from argosy.control_plane.autoscaler.nodes.cluster_state import (
     ClusterStateRegistry,
@@ -16,12 +16,14 @@ from argosy.control_plane.autoscaler.nodes.cluster_state import (
     creation_time_s,
 )
 from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
+from argosy.control_plane.autoscaler.nodes.identity import NodeIndex
 from argosy.control_plane.autoscaler.nodes.provider import (
     MAX_GROUP_SIZE,
     NodeGroup,
     NodeProvider,
     PricingModel,
     ProviderError,
+    ProviderSnapshot,
 )
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, build_daemon_pods, node_from_template
 from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
@@ -61,6 +63,28 @@ class ScaleUpOrchestrator:
         self._failures: Counter[str] = Counter()
         self.previous_scan_s = -math.inf
         """When the previous leader last scanned. A size based on a list without its last resize could be too low."""
+
+    def find_nodes_awaiting_devices(
+        self, snapshot: ProviderSnapshot, nodes: Sequence[JsonObject], requested: Collection[str], now_s: float
+    ) -> set[str]:
+        """Return the names of the new nodes that do not yet offer a device of their group that is `requested`.
+
+        They count as starting, so that the pods that wait for the driver cause no other scale-up. A node whose
+        devices no pending pod needs is ready, because its group may have no driver at all.
+        """
+        found: set[str] = set()
+        index = None
+        for name, group in snapshot.groups.items() if requested else ():
+            expected = devices.most_offered([self._templates.get(name, group.template)])
+            if expected.keys().isdisjoint(requested):
+                continue
+            index = index or NodeIndex(nodes)
+            limit_s = group.options.apply_to(self._settings).max_node_startup_time
+            for node in (node for instance in snapshot.instances.get(name, ()) for node in index.find(instance)):
+                is_new = now_s - creation_time_s(node, now_s) < limit_s
+                if is_new and not devices.find_missing(node, expected).keys().isdisjoint(requested):
+                    found.add(meta.name(node))
+        return found
 
     async def run_scale_up(self, cluster: ClusterSnapshot) -> list[str]:
         """Scale up where needed, and return the names of the groups that were scaled up."""
