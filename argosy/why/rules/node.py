@@ -88,6 +88,9 @@ def explain_lost_node(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
         return known
     cause = str(ready.get("message")).replace(f"its node {name}", "it")
     evidence = f"the supervisor noticed this {snapshot.format_age(ready.get('lastTransitionTime'))} ago"
+    if cause.endswith("paused"):
+        next_step = "list the faults, and heal the pause", snapshot.argosy_command("chaos", "status")
+        return Finding(FindingReason.NODE, format_kind_name("Node", name), cause, (evidence,), *next_step)
     return _build_lost_finding(snapshot, name, cause, (evidence,))
 
 

@@ -51,6 +51,7 @@ def report(*found: dict) -> list[tuple[str, list[str]]]:
     ("ready", "health", "cause"),
     [
         ("True", LOST, "it is down"),
+        ("True", ProcessHealth("", "is paused", is_node_lost=True), "it is paused"),
         ("Unknown", LOST, "its kubelet has stopped reporting status"),
         ("Unknown", ProcessHealth("", "is starting"), "its kubelet has stopped reporting status"),
     ],
