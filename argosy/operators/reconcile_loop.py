@@ -23,11 +23,11 @@ from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 from argosy.operators import status, threads
 from argosy.operators.caches import OperatorInformers, ReconcilerCaches
+from argosy.operators.finalizers.unselected import Unselected, can_be_left
 from argosy.operators.object_writer import ObjectWriter, UnsavedStatus, is_transient
 from argosy.operators.own_writes import FollowUps, OwnWrites, Progress, progress_between
 from argosy.operators.reconciler import PermanentError, Reconciler, Surroundings, all_watches
 from argosy.operators.triggers import Triggers, passes_filter
-from argosy.operators.unselected import Unselected, can_be_left
 from argosy.operators.user_code import UserCode
 from argosy.work_queue import WorkQueue
 

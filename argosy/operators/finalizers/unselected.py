@@ -12,9 +12,9 @@ from typing import Any
 from argosy.controller import ResourceName
 from argosy.objects import field_selectors, meta, selectors
 from argosy.objects.types import JsonObject
-from argosy.operators import finalizer_holder
 from argosy.operators.caches import Cached, OperatorInformers
-from argosy.operators.finalizer_holder import Holder
+from argosy.operators.finalizers import holders
+from argosy.operators.finalizers.holders import Holder
 from argosy.operators.own_writes import Change, OwnWrites
 from argosy.operators.reconciler import Reconciler
 
@@ -120,7 +120,7 @@ class Unselected:
         finalizer = self._declared.finalizer
         if meta.key(obj) not in self._arrived and (not finalizer or finalizer in meta.finalizers(obj)):
             return {}
-        own = {finalizer_holder.annotation_for(finalizer): self._holder.encode()} if finalizer else {}
+        own = {holders.annotation_for(finalizer): self._holder.encode()} if finalizer else {}
         return {**self.release(), **own}
 
     def note_claimed(self, key: str) -> None:
@@ -129,7 +129,7 @@ class Unselected:
 
     def release(self) -> dict[str, str | None]:
         """Return the annotations to remove together with the finalizer."""
-        return dict.fromkeys(map(finalizer_holder.annotation_for, self._finalizers))
+        return dict.fromkeys(map(holders.annotation_for, self._finalizers))
 
     def may_need_finalizing(self, key: str) -> bool:
         """Return whether an object that is not in the reconciler's cache is worth reading from the API server."""
@@ -149,12 +149,12 @@ class Unselected:
         if not meta.is_deleting(obj):
             return False
         present = [each for each in self._finalizers if each in meta.finalizers(obj)]
-        holder = finalizer_holder.recorded(obj, present)
+        holder = holders.recorded(obj, present)
         if holder is not None:
             is_anothers = holder != self._holder and any(holder == each._holder for each in self._others)
             return not is_anothers and self._holder.succeeds(holder)
         # Earlier releases recorded no holder.
-        if finalizer_holder.adding_manager(obj, present) not in (None, field_manager):
+        if holders.adding_manager(obj, present) not in (None, field_manager):
             return False
         is_selected = any([await _matches_fields(each._primary, obj) for each in selecting])
         return not is_selected and await _matches_fields(self._primary, obj)

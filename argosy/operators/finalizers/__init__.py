@@ -1,0 +1,1 @@
+"""Decides which reconciler finalizes an object that has left its selector."""
