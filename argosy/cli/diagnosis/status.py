@@ -60,7 +60,8 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     if cgroups.are_unavailable():
         report["limitation"] = f"has no cgroups, so it {limits.NO_CGROUPS_EFFECT}; run `argosy doctor` to see why"
     report["firewall"] = _firewall_problem(config)
-    _add_etcd_problems(report, store_health.find_problems(layout, config))
+    etcd_problems = store_health.find_problems(layout, config)
+    _add_etcd_problems(report, etcd_problems)
     if config.endpoint is not None:
         from argosy.deploy.lifecycle import control_plane_states
 
@@ -92,6 +93,8 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
         raise launch.LaunchError(
             f"cluster {name!r} is stopping; run `argosy stop{cluster_name_flag(name)}` to wait until it has stopped"
         )
+    if any(problem.is_divergence for problem in etcd_problems):
+        raise store_health.DivergedError(store_health.DIVERGENCE)
     if config.endpoint is not None and config.endpoint.is_virtual and report["endpoint_state"] == "Unreachable":
         raise launch.LaunchError(
             f"no control plane serves the virtual IP {config.endpoint.host}; it needs one that is Ready. If one is, "

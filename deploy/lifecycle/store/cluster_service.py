@@ -69,6 +69,12 @@ class EtcdClusterClient:
         request = pb.MemberListRequest(linearizable=linearizable)
         return list((await self.call("MemberList", request, pb.MemberListResponse, retry_timeout_s)).members)
 
+    async def is_diverged(self) -> bool:
+        """Return whether the members were found to hold different data. Raises EtcdMembershipError."""
+        request = pb.AlarmRequest(action=pb.AlarmRequest.GET, alarm=pb.CORRUPT)
+        found = await self.call("Alarm", request, pb.AlarmResponse, service="Maintenance")
+        return any(alarm.memberID == 0 for alarm in found.alarms)
+
     async def add_learner(self, new: EtcdMemberLocation) -> pb.Member:
         """Add a member as a non-voting learner, unless it exists. Raises EtcdMembershipError."""
         while (member := await self._at(peer_url(new))) is None:
@@ -109,9 +115,15 @@ class EtcdClusterClient:
                     raise
 
     async def call(
-        self, method: str, request: Message, response_type: type[M], retry_timeout_s: float = RETRY_TIMEOUT_S
+        self,
+        method: str,
+        request: Message,
+        response_type: type[M],
+        retry_timeout_s: float = RETRY_TIMEOUT_S,
+        *,
+        service: str = "Cluster",
     ) -> M:
-        """Call a Cluster method, retrying transient errors such as a missing leader. Raises EtcdMembershipError."""
+        """Call a method of etcd, retrying transient errors such as a missing leader. Raises EtcdMembershipError."""
         loop = asyncio.get_running_loop()
         begun_s, tried, retry_timeout_s = loop.time(), 0, time_limits.step_timeout_s(retry_timeout_s)
         patience = {
@@ -123,7 +135,7 @@ class EtcdClusterClient:
             channel = self._channels[self._turn % len(self._channels)]
             try:
                 data = await channel.unary(
-                    f"/etcdserverpb.Cluster/{method}",
+                    f"/etcdserverpb.{service}/{method}",
                     request.SerializeToString(),
                     timeout_s=time_limits.attempt_timeout_s(CALL_TIMEOUT_S),
                 )

@@ -181,6 +181,13 @@ def leave_cluster(layout: Layout, config: ClusterConfig) -> bool:
         ) from None
     if all(item.address == config.address or item.is_joining for item in planes):
         return False
+    if any(item.address == config.address and not item.is_joining for item in planes) and _is_diverged(
+        layout, config
+    ):
+        raise EtcdMembershipError(
+            "etcd's members hold different data, and this machine's copy may be the one to keep; `argosy "
+            f"status{cluster_name_flag(config.name)}` lists the copies"
+        )
     is_running = launch.is_running(layout)
     if is_running:
         launch.apply_config(config.with_etcd_members([replace(config.etcd_members[0], leaving=True)]), layout)
@@ -191,6 +198,14 @@ def leave_cluster(layout: Layout, config: ClusterConfig) -> bool:
             launch.apply_config(config, layout)
         raise
     return True
+
+
+def _is_diverged(layout: Layout, config: ClusterConfig) -> bool:
+    async def ask() -> bool:
+        async with _store(layout, config) as store:
+            return await store.is_diverged()
+
+    return asyncio.run(ask())
 
 
 def remove_dead_plane(layout: Layout, config: ClusterConfig, named: str) -> ControlPlaneMachine:

@@ -91,7 +91,7 @@ def test_control_plane_with_another_copy_is_removed_and_joins_again(tmp_path: Pa
         drop_restored_data(second.layout, "etcd-2")
 
         assert COPIES.search(second.argosy_expecting_error("start"))
-        assert COPIES.search(first.argosy_expecting_error("down"))
+        assert "may be the one to keep" in first.argosy_expecting_error("down")
         assert "on the machine of etcd-1" in second.argosy_expecting_error("store", "keep", "etcd-1")
         assert f"{second.ip} is no longer a control plane" in first.argosy("store", "keep", "etcd-1")
         second.argosy("down")
