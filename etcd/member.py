@@ -24,7 +24,7 @@ from argosy.etcd.consensus.peers import PeerTransport
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.syncobj import NEVER_APPENDED_CODES, RaftCallbacks
 from argosy.etcd.errors import EtcdError
-from argosy.etcd.service.nospace_alarm import NospaceAlarm, NospaceCallbacks
+from argosy.etcd.service.nospace_alarm import NospaceAlarm
 from argosy.etcd.service.store import MemberInfo
 from argosy.etcd.state.compaction import Compactor
 from argosy.etcd.state.machine import CommandKind, StateMachine, Waiter
@@ -239,9 +239,8 @@ class Member:
         self._leadership_transfer = parts.leadership_transfer
         self._reconfiguration = parts.reconfiguration
         self._data_check = parts.data_check
-        space = NospaceCallbacks(self._spawn, parts.leadership_transfer.transfer_to_any_voter)
         self._nospace_alarm = NospaceAlarm(
-            self, self._host.disk, self.config, parts.membership, parts.peer_requests, space
+            self, self._host.disk, self.config, parts.membership, parts.peer_requests, self._spawn
         )
         self.is_open = True
 

@@ -8,8 +8,7 @@ on until its log cannot be written. It then exits, as etcd does, and the others 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine
-from dataclasses import dataclass
+from collections.abc import Callable, Coroutine
 from typing import Final
 
 from argosy import logs
@@ -27,14 +26,6 @@ log = logs.get("etcd.nospace_alarm")
 FREE_BYTES_REQUEST: Final = "free_bytes"
 
 
-@dataclass(frozen=True)
-class NospaceCallbacks:
-    """The functions with which `NospaceAlarm` starts a task and hands leadership to another voter."""
-
-    spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]]
-    transfer_leadership: Callable[[], Awaitable[None]]
-
-
 class NospaceAlarm:
     """Raises and clears an etcd member's NOSPACE alarm. Call `check_space` periodically."""
 
@@ -45,14 +36,14 @@ class NospaceAlarm:
         config: Config,
         membership: Membership,
         peer_requests: PeerRequests,
-        callbacks: NospaceCallbacks,
+        spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]],
     ) -> None:
         self._store = store
         self._disk = disk
         self._config = config
         self._membership = membership
         self._peer_requests = peer_requests
-        self._callbacks = callbacks
+        self._spawn = spawn
         self._need_bytes = 2 * config.segment_bytes
         """A disk with less is nearly full. Clearing an alarm takes twice as much, so that it does not flap."""
         self._task: asyncio.Task[None] | None = None
@@ -82,7 +73,7 @@ class NospaceAlarm:
         self._is_logged = is_short
         is_idle = self._task is None or self._task.done()
         if is_idle and (is_short or self._may_be_inherited or machine.alarms) and self._store.leader_id():
-            self._task = self._callbacks.spawn(self._sync())
+            self._task = self._spawn(self._sync())
 
     def _is_over_quota(self) -> bool:
         return self._store.state_machine.history.size_bytes > self._config.quota_bytes
@@ -96,14 +87,15 @@ class NospaceAlarm:
             if self._store.leader_id() == self._store.state_machine.member_id:
                 await self._clear_for_absent_members()
         except EtcdError as error:
-            log.warning("cannot change the space alarm", error=error.message)
+            log.warning("cannot react to the free space; will retry", error=error.message)
 
     async def _sync_own_alarm(self) -> None:
         own_id = self._store.state_machine.member_id
         is_raised = self._is_raised(own_id)
         need_bytes = 2 * self._need_bytes if is_raised else self._need_bytes
         is_short = self._free_bytes() < need_bytes and not self._membership.is_learner
-        if self._is_over_quota() or (is_short and not self._is_majority(await self._find_room(), need_bytes)):
+        roomy = self._with_room(await self._find_room(), need_bytes) if is_short else []
+        if self._is_over_quota() or (is_short and not self._is_majority(roomy)):
             if not is_raised:
                 self._is_ours = True
                 await self._propose(pb.AlarmRequest.ACTIVATE, own_id)
@@ -113,8 +105,8 @@ class NospaceAlarm:
             if await self._propose(pb.AlarmRequest.DEACTIVATE, own_id):
                 log.info("space is available again; accepting writes")
             self._may_be_inherited = False
-        if is_short:
-            await self._callbacks.transfer_leadership()
+        if is_short and self._store.leader_id() == own_id:
+            await self._store.move_leader(self._membership.member_id(roomy[0]))
 
     async def _clear_for_absent_members(self) -> None:
         """Clear the alarms of members that cannot do so, because they were removed or the others have room without
@@ -125,7 +117,7 @@ class NospaceAlarm:
         alarmed = [row for row in table.rows if self._is_raised(row.id) and row.key != self._membership.own_key]
         if alarmed and not self._is_over_quota():
             room = await self._find_room()
-            if self._is_majority(room, 2 * self._need_bytes):
+            if self._is_majority(self._with_room(room, 2 * self._need_bytes)):
                 absent += [row.id for row in alarmed if row.key not in room]
         for member_id in absent:
             await self._propose(pb.AlarmRequest.DEACTIVATE, member_id)
@@ -140,11 +132,13 @@ class NospaceAlarm:
             own: self._free_bytes(),
         }
 
-    def _is_majority(self, room: dict[str, int | None], need_bytes: int) -> bool:
-        """Return whether most voters have room. One of an older release does, or it would raise its own alarm."""
+    def _with_room(self, room: dict[str, int | None], need_bytes: int) -> list[str]:
+        """Return the voters that have room. One of an older release does, or it would raise its own alarm."""
         voters = self._membership.voters
-        roomy = [name for name, free in room.items() if name in voters and (free is None or free >= need_bytes)]
-        return 2 * len(roomy) > len(voters)
+        return [name for name, free in room.items() if name in voters and (free is None or free >= need_bytes)]
+
+    def _is_majority(self, roomy: list[str]) -> bool:
+        return 2 * len(roomy) > len(self._membership.voters)
 
     async def _propose(self, action: pb.AlarmRequest.AlarmAction, member_id: int) -> bool:
         """Change a member's alarm, and return whether the response lists it. Raises EtcdError."""

@@ -271,3 +271,15 @@ async def test_a_member_without_a_quorum_reports_the_alarm() -> None:
     with pytest.raises(RpcError, match="database space exceeded"):
         await put(client, 0, b"k")
     await cluster.close()
+
+
+@scene(virtual_time)
+async def test_two_full_members_of_five_do_not_pass_leadership_back_and_forth() -> None:
+    cluster = ReconfigurableCluster(1, (*NAMES, "m4", "m5"))
+    await cluster.wait_for_agreement(5)
+    assert cluster.leader() == "m1"
+    for name in ("m1", "m2"):
+        leave_little_room(cluster, name)
+    await asyncio.sleep(10)
+    assert cluster.leader() in ("m3", "m4", "m5") and cluster.members["m3"].raft.term == 2
+    await cluster.close()
