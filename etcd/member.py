@@ -24,7 +24,7 @@ from argosy.etcd.consensus.peers import PeerTransport
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.syncobj import NEVER_APPENDED_CODES, RaftCallbacks
 from argosy.etcd.errors import EtcdError
-from argosy.etcd.service.nospace_alarm import NospaceAlarm
+from argosy.etcd.nospace_alarm import NospaceAlarm
 from argosy.etcd.service.store import MemberInfo
 from argosy.etcd.state.compaction import Compactor
 from argosy.etcd.state.machine import CommandKind, StateMachine, Waiter
