@@ -22,7 +22,7 @@ _UNSUPPORTED: Final = {
     "_CountingAttr": "the fields of attrs are not supported; use argosy.Field or msgspec.field",
 }
 """The advice for other libraries' declarations. They are known by class name, as those libraries are optional."""
-_UNSUPPORTED_OPTIONS: Final = ("json_schema_extra", "discriminator", "exclude")
+_UNSUPPORTED_OPTIONS: Final = ("json_schema_extra", "discriminator", "exclude", "frozen")
 
 
 class Declaration(NamedTuple):

@@ -21,6 +21,7 @@ INTERNAL_MEMBERS = {
     *("Client.call", "Client.stream", "Client.write_options", "Client.pause"),
     *(
         "Client.default_namespace",
+        "Client.kind_of",
         "Client.use_namespace",
         "Client.warn",
         "Client.websocket",
