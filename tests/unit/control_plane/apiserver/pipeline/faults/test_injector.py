@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.faults import injector, servers
+from argosy.pb import api_pb2 as pb
 from tests.unit.control_plane.apiserver.fault_cases import (
     code_of,
     config_map,
@@ -44,6 +45,16 @@ def test_a_fault_is_active_once_created_and_leaves_no_hook_once_healed(run) -> N
         assert (final["matched"], final["fired"], final["firings"][0]["name"]) == (1, 1, "a-1")
         assert await code_of(maps.create(config_map("a-1"))) == 200
         assert hooks.interceptor is None
+
+    run(body)
+
+
+def test_a_fault_on_deletes_applies_to_delete_object(run) -> None:
+    async def body(api):
+        maps = operator_maps(api)
+        await inject(api, UNAVAILABLE, resources=["cm"], verbs=["delete"])
+        request = pb.DeleteObjectRequest(target=maps.target("a", "default")).SerializeToString()
+        assert await code_of(maps.client.call("DeleteObject", request, read=False)) == 500
 
     run(body)
 
