@@ -76,6 +76,11 @@ class ModelMeta(msgspec.StructMeta):
         created.__rules__ = (*getattr(created, "__rules__", ()), *([rules] if isinstance(rules, str) else rules))
         return created
 
+    def __setattr__(cls, name: str, value: object) -> None:
+        if name == "__dataclass_params__":
+            raise TypeError(f"{cls.__name__}: a Model already works like a dataclass; remove @dataclass")
+        super().__setattr__(name, value)
+
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))
 class Model(msgspec.Struct, Tracked, metaclass=ModelMeta, rename="camel"):

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any, Final, get_args
 
 import msgspec
@@ -32,6 +32,11 @@ def structural_schema(model: Any, schema_of: Callable[[type], JsonObject]) -> Js
             _check_fields(schema["cls"])
             return super().model_schema(schema)
 
+        def dataclass_schema(self, schema: Any) -> Any:
+            for field in dataclasses.fields(schema["cls"]):
+                _reject_foreign_markers(f"{schema['cls'].__name__}.{field.name}", field.default, field.type)
+            return super().dataclass_schema(schema)
+
         def datetime_schema(self, schema: Any) -> Any:
             is_naive = schema.get("tz_constraint") == "naive"  # The format date-time requires a zone.
             return {"type": "string"} if is_naive else super().datetime_schema(schema)
@@ -49,11 +54,14 @@ def _check_fields(model: Any) -> None:
         where = f"{model.__name__}.{name}"
         if (field.validation_alias or name) != (field.serialization_alias or name):
             raise TypeError(f"{where}: a field has one name in a CRD; use alias= for both directions")
-        if any(map(_has_foreign_marker, (field.default, field.annotation, *field.metadata))):
-            raise TypeError(
-                f"{where}: pydantic ignores argosy's markers, and msgspec's too; "
-                "use pydantic.Field and json_schema_extra"
-            )
+        _reject_foreign_markers(where, field.default, field.annotation, *field.metadata)
+
+
+def _reject_foreign_markers(where: str, *parts: object) -> None:
+    if any(map(_has_foreign_marker, parts)):
+        raise TypeError(
+            f"{where}: pydantic ignores argosy's markers, and msgspec's too; use pydantic.Field and json_schema_extra"
+        )
 
 
 def _has_foreign_marker(hint: object) -> bool:
@@ -72,7 +80,7 @@ def check_default(schema: JsonObject, where: str) -> None:
         raise TypeError(f"{where}: the default {schema['default']} has no time zone; add one, such as tzinfo=UTC")
 
 
-@dataclass(frozen=True)
+@dataclasses.dataclass(frozen=True)
 class _Rewriter:
     definitions: JsonObject
     """The definitions that may be referred to. Those being expanded are left out, which detects recursion."""

@@ -72,7 +72,12 @@ def test_a_declaration_that_would_have_no_effect_is_rejected(value: object, base
 
 @pytest.mark.parametrize(
     "field",
-    [(int, Field(ge=0)), (int, msgspec.field(default=1)), (list[Annotated[int, Field(ge=0)]] | None, None)],
+    [
+        (dataclasses.make_dataclass("Part", [("a", int, Field(ge=0))]), ...),
+        (int, Field(ge=0)),
+        (int, msgspec.field(default=1)),
+        (list[Annotated[int, Field(ge=0)]] | None, None),
+    ],
 )
 def test_a_pydantic_model_rejects_markers_that_it_would_ignore(field: tuple) -> None:
     with pytest.raises(TypeError, match=r"^Part\.a: pydantic ignores"):
@@ -91,6 +96,11 @@ def test_only_a_constant_needs_no_annotation_and_pydantics_settings_are_reported
 
         class Wrong(Model):
             size = Field(gt=0)
+
+
+def test_the_dataclass_decorator_is_rejected() -> None:
+    with pytest.raises(TypeError, match="remove @dataclass"):
+        dataclasses.dataclass(holder(int, 1))
 
 
 def test_empty_bytes_are_left_out_because_their_format_rejects_them() -> None:
