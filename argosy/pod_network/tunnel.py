@@ -91,8 +91,8 @@ class Tunnel:
         endpoint.
         """
         self._local_addresses = local_addresses
-        self._rules = ""
-        """The nftables rules that were last written."""
+        self._members: set[str] = set()
+        """The members that were last written to the nftables table."""
         self._path_mtus: dict[IpAddress, int] = {}
         """The path MTU to each remote endpoint for which a router has reported one."""
 
@@ -132,21 +132,28 @@ class Tunnel:
 
     def _sync_firewall_rules(self, members: Collection[IpAddress]) -> None:
         end = self._local_addresses[0]
+        wanted = set(map(str, members))
         rules = _RULES.format(
             table=NFT_TABLE,
             version=end.version,
             ip="ip" if end.version == 4 else "ip6",
             own=end,
-            members=", ".join(sorted(map(str, members))),
+            members=", ".join(sorted(wanted)),
             ours=f"udp dport {VXLAN_PORT} @th,96,24 {VNI}",  # Other tunnels may share the port.
             bridge=POD_BRIDGE,
             device=VXLAN_DEVICE,
             mark=CONNECTION_MARK,
         )
         table = StaticNftTable(NFT_TABLE, rules)
-        if rules != self._rules or not table.is_intact():
+        old, self._members = self._members, set()
+        if not old or not table.is_intact():
             table.write()
-        self._rules = rules
+        elif old != wanted:
+            # Recreating the table would let a packet slip between its old hooks and its new ones.
+            changes = {"add": wanted - old, "delete": old - wanted}
+            lines = [f"{verb} element {NFT_TABLE} members {{ {ip} }}" for verb, ips in changes.items() for ip in ips]
+            run_command(["nft", "-f", "-"], lines)
+        self._members = wanted
 
     def _can_reuse(self, link: IpJson, mtu: int, versions: Collection[int]) -> bool:
         """Return whether the existing VXLAN device `link` can be kept instead of being recreated.

@@ -14,9 +14,10 @@ import pytest
 
 from argosy.base.well_known import VXLAN_DEVICE
 from argosy.pod_network import pod_routes, tunnel
-from argosy.pod_network.kernel import KernelError
+from argosy.pod_network.kernel import KernelError, run_command
 from argosy.pod_network.plan import build_peer, tunnel_mac
 from argosy.pod_network.pod_routes import ControlPlaneRoutes, PodRoutes
+from argosy.pod_network.tunnel import NFT_TABLE
 from tests.unit.argosy.pod_network import site as sites
 from tests.unit.argosy.pod_network.site import PORT, Machine, NetworkNamespace, RoutedNetwork, observed_client_ip
 
@@ -120,6 +121,17 @@ def test_routes_follow_added_moved_and_removed_nodes(site: RoutedNetwork) -> Non
     assert moved.ips[4] not in one.ip("neigh show nud permanent") + one.nft("list ruleset")
     one.run_inside(lambda: routes.sync_routes([]))
     assert state(one) == before
+
+
+def test_the_tunnel_keeps_its_table_while_its_members_change(site: RoutedNetwork) -> None:
+    one, far, other = site.add_node(1, 1), site.add_node(2, 2), site.add_node(2, 3)
+    routes, headings = PodRoutes(one.addresses((4, 6))), set()
+    for node, absent in ((far, other), (other, far)):
+        one.run_inside(lambda node=node: routes.sync_routes([node.peer((4, 6))]))
+        listed = one.run_inside(lambda: run_command(["nft", "-a", "list", "table", *NFT_TABLE.split()]))
+        assert node.ips[4] in listed and absent.ips[4] not in listed
+        headings.add(listed.splitlines()[0])
+    assert len(headings) == 1, "its handle is unchanged"
 
 
 def test_removed_routes_are_restored_and_correct_ones_untouched(site: RoutedNetwork, monkeypatch) -> None:
