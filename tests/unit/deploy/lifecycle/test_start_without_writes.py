@@ -1,0 +1,32 @@
+"""Test that a cluster which has its built-in objects starts while the API rejects writes."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+
+from argosy.deploy.lifecycle import bring_up
+from argosy.deploy.lifecycle.credentials import certificates
+from argosy.deploy.network.network import build_topology
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.host import SeededRng, real_host
+from argosy.objects import errors
+from argosy.wire.memory import MemoryNetwork
+from tests.memory_api import MemoryApi
+
+
+def test_built_in_objects_that_exist_are_not_written_again(layout: Layout, config: ClusterConfig) -> None:
+    async def main() -> None:
+        api = MemoryApi(real_host())
+        client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
+        await bring_up.ensure_builtin_objects(client, layout, config)
+        assert api.all("services")
+        api.fail = lambda _verb, _resource, _obj: errors.unavailable("failed calling webhook")
+        api.calls.clear()
+        await bring_up.ensure_builtin_objects(client, layout, config, timeout_s=0.1)
+        assert not api.calls
+
+    os.makedirs(layout.pki_dir, exist_ok=True)
+    certificates.ensure_certificates(layout, config, build_topology(layout, config), real_host())
+    asyncio.run(main())
