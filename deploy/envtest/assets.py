@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import sys
 from collections.abc import Iterable, Sequence
@@ -12,6 +13,7 @@ from typing import Final
 from argosy.deploy.envtest import api_flags, etcd_flags, launcher
 from argosy.deploy.envtest.command_line import FlagSpec, help_text
 
+MAX_SCRIPT_BYTES: Final = 1 << 20
 PYTHON_ARGS_BY_PROGRAM: Final = {
     etcd_flags.PROGRAM: ("-P", "-m", "argosy.deploy.envtest.etcd"),
     # The launcher reaches the standby API server through an abstract socket, which only Linux has.
@@ -30,6 +32,17 @@ def write_assets(folder: Path, kubectl: str | None, api_arguments: Sequence[str]
     replace_executable(
         folder / api_flags.PROGRAM, _script(api_flags.PROGRAM, api_flags.FLAGS, api_arguments).encode()
     )
+
+
+def find_foreign_program(folder: Path) -> Path | None:
+    """Return an `etcd` or `kube-apiserver` in the directory that `write_assets` did not write, or None."""
+    for path in (folder / program for program in PYTHON_ARGS_BY_PROGRAM):
+        if os.path.exists(path):
+            with open(path, "rb") as file:
+                text = file.read(MAX_SCRIPT_BYTES)
+            if not text.startswith(b"#!/bin/sh\n") or not re.search(rb"\nexec .*deploy.envtest", text):
+                return path
+    return None
 
 
 def _script(program: str, flags: Iterable[FlagSpec], arguments: Sequence[str]) -> str:

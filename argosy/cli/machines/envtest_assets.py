@@ -21,6 +21,7 @@ def envtest_assets(
         Path, typer.Argument(file_okay=False, help="Directory to create or update. Set KUBEBUILDER_ASSETS to it.")
     ],
     kubernetes_version: KubernetesVersionOption = "",
+    force: Annotated[bool, typer.Option("--force", help="Replace another `etcd` or `kube-apiserver` there.")] = False,
 ) -> None:
     """Set up controller-runtime's envtest to use Argosy.
 
@@ -33,6 +34,8 @@ def envtest_assets(
     optional_dependencies.require_cluster_extra()
     kubectl = which()
     arguments = [f"--emulated-version={versions.parse_version(kubernetes_version)}"] if kubernetes_version else []
+    if not force and (path := assets.find_foreign_program(folder)):
+        raise ValueError(f"{path} exists and is not Argosy's; pass --force to replace it, or write elsewhere")
     assets.write_assets(folder, kubectl, arguments)
     if kubectl is None:
         typer.echo(
