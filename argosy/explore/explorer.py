@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from typing import Final
 
@@ -54,12 +55,22 @@ def explore(
         report.shard = settings.shard
     if settings.results_dir and not plan_only:
         report.html_path = f"{settings.results_dir}/{'replay' if replay else 'report'}{report.shard.suffix}.html"
+        _check_own_file(report.html_path, b"<title>argosy explore")
+        if not replay and not settings.resumes:
+            _check_own_file(checkpoint.locate(settings), b'"inputs":')
     try:
         with open_pool(settings.jobs) as pool:
             asyncio.run(_Exploration(pool, settings, listener, report).run(replay, plan_only))
     except KeyboardInterrupt:
         report.is_interrupted = True
     return report
+
+
+def _check_own_file(path: str, sign: bytes) -> None:
+    """Raise SetupError if a file that would be overwritten lacks the text with which an exploration's begins."""
+    with contextlib.suppress(OSError), open(path, "rb") as file:
+        if (beginning := file.read(4096)) and sign not in beginning:
+            raise SetupError(f"{path} was not written by an exploration; move it, or use another results directory")
 
 
 class _Exploration:

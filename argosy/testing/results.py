@@ -9,13 +9,13 @@ import contextlib
 import hashlib
 import os
 import re
-import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
 import pytest
 
+from argosy.files import mounts
 from argosy.testing.clusters import Cluster
 
 MARKER_FILE: Final = ".argosy"
@@ -41,7 +41,7 @@ def remove_test_directory(directory: Path) -> None:
     """Delete a test's results directory, but only if it has the marker file showing that the plugin created it."""
     with contextlib.suppress(OSError):
         if (directory / MARKER_FILE).exists():
-            shutil.rmtree(directory)
+            mounts.remove_tree(str(directory))
 
 
 def remove_expired_results(results: Path, now_s: float) -> None:

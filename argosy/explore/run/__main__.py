@@ -28,6 +28,7 @@ from argosy.base.errors import describe_error
 from argosy.daemon import fast_imports, process_memory
 from argosy.deploy.linux import children
 from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
+from argosy.files import mounts
 from argosy.objects.errors import ApiError
 
 if TYPE_CHECKING:
@@ -35,6 +36,8 @@ if TYPE_CHECKING:
     from argosy.explore.run.template import Template
 
 PREFIX: Final = "argosy-explore-"
+MARKER_FILE: Final = ".argosy"
+"""A file that holds its directory's name, which shows that the directory is a temporary one and not a copy."""
 MAX_ROOT_CHARS: Final = 70
 """The longest directory that leaves room for the runs' Unix sockets, whose paths are limited to 107 bytes."""
 REAP_INTERVAL_S: Final = 0.1
@@ -71,6 +74,7 @@ def main() -> None:
     runs = set[int]()
     try:
         fcntl.flock(os.open(root, os.O_RDONLY), fcntl.LOCK_EX)
+        Path(root, MARKER_FILE).write_bytes(os.fsencode(os.path.basename(root)))
         _prepare(root)
         link.sendall(os.fsencode(root) + b"\n")
         _serve(link, root, runs)
@@ -87,15 +91,15 @@ def main() -> None:
 def _remove_abandoned(parent: str) -> None:
     """Delete the temporary directories that earlier, killed `argosy explore` commands left in `parent`.
 
-    A directory is deleted only if it belongs to this user and no process holds its file lock.
+    A directory is deleted only if it has its marker, belongs to this user, and no process holds its file lock.
     """
-    for path in Path(parent).glob(f"{PREFIX}*/pki"):
+    for path in Path(parent).glob(f"{PREFIX}*/{MARKER_FILE}"):
         with contextlib.suppress(OSError), contextlib.ExitStack() as closing:
             handle = os.open(path.parent, os.O_RDONLY | os.O_NOFOLLOW)
             closing.callback(os.close, handle)
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            if os.fstat(handle).st_uid == os.geteuid() and (path / "ca.key").exists():
-                shutil.rmtree(path.parent)
+            if os.fstat(handle).st_uid == os.geteuid() and path.read_bytes() == os.fsencode(path.parent.name):
+                mounts.remove_tree(str(path.parent))
 
 
 def _prepare(root: str) -> None:

@@ -20,6 +20,7 @@ from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_json, build_junit, format_report
 from argosy.explore.core.trace import Call
 from argosy.explore.explorer import Listener
+from argosy.explore.html_report import save_report
 from argosy.explore.learning import Learning
 from argosy.explore.run.job import Job, Outcome
 from argosy.explore.settings import PATIENCE_S, Settings, SetupError
@@ -312,6 +313,15 @@ def test_resuming_rejects_the_results_of_other_inputs(resume, tmp_path, name, co
     (tmp_path / name).write_text(content)
     with pytest.raises(SetupError, match=message):
         resume(LearningPool({}), operator="./manager > log", **settings)
+
+
+@pytest.mark.parametrize("name", ["report.html", "checkpoint.json"])
+def test_only_an_explorations_own_results_are_overwritten(resume, tmp_path, name: str) -> None:
+    for _ in range(2):
+        assert not save_report(resume(LearningPool({}), resumes=False), str)
+    (tmp_path / name).write_text("another program's")
+    with pytest.raises(SetupError, match=f"{name} was not written by an exploration"):
+        resume(LearningPool({}), resumes=False)
 
 
 def test_the_certificates_that_a_chart_generates_are_no_input(tmp_path) -> None:

@@ -1,0 +1,56 @@
+"""Finds mount points, and deletes directories without deleting the files of what is mounted in them.
+
+`os.path.ismount` misses a bind mount from the same file system, and `shutil.rmtree` descends into any mount, so the
+mount table is read instead. It holds resolved paths.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import re
+import shutil
+from typing import Final
+
+MOUNTINFO_PATH: Final = "/proc/self/mountinfo"
+
+
+def unescape(field: str) -> str:
+    """Decode a path of the mount table, in which spaces, tabs, newlines and backslashes are octal escapes."""
+    return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), field)
+
+
+def mounts_below(directory: str) -> list[str]:
+    """Return the resolved mount points below a directory, deepest first, with one entry for each mount."""
+    top = os.path.realpath(directory)
+    return sorted((point for point in _mount_points(top) if point.startswith(f"{top}/")), reverse=True)
+
+
+def is_mount_point(path: str) -> bool:
+    """Return whether something is mounted at a path, or at the target of a symbolic link."""
+    resolved = os.path.realpath(path)
+    return resolved in _mount_points(resolved)
+
+
+def remove_tree(path: str) -> None:
+    """Delete a file, a symbolic link or a directory with its contents, if it exists.
+
+    Raises OSError, before it deletes anything, if something is mounted at or below the path.
+    """
+    if not os.path.lexists(path):
+        return
+    if os.path.islink(path) or not os.path.isdir(path):
+        os.unlink(path)
+    elif mounted := [path] if is_mount_point(path) else mounts_below(path):
+        raise OSError(errno.EBUSY, "Something is mounted there; unmount it first", mounted[0])
+    else:
+        shutil.rmtree(path)
+
+
+def _mount_points(top: str) -> list[str]:
+    """Return mount points, which include all those at or below the resolved path `top`."""
+    try:
+        with open(MOUNTINFO_PATH, "rb") as file:
+            return [unescape(os.fsdecode(line.split(b" ")[4])) for line in file]
+    except FileNotFoundError:  # Only Linux has the table, and only Linux has bind mounts.
+        return [directory for directory, _, _ in os.walk(top) if os.path.ismount(directory)]
