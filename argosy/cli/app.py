@@ -86,7 +86,7 @@ class RootCommandGroup(GroupedCommands):
                 up, down = (f"`{program_name()} {command}{_name_flag(sys.argv)}`" for command in ("up", "down"))
                 print(
                     f"The parts that already started are still running. Run {up} to continue, or {down} to "
-                    "delete them.",
+                    "delete the cluster with all its data.",
                     file=sys.stderr,
                 )
             raise typer.Exit(EXIT_INTERRUPTED) from None

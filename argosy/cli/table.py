@@ -11,7 +11,7 @@ GREEN, YELLOW, RED = 32, 33, 31
 STATE_COLOURS = {
     **dict.fromkeys(("running", "ok", "Ready"), GREEN),
     **dict.fromkeys(("waiting", "starting", "stopping", "stopped", "Unknown"), YELLOW),
-    **dict.fromkeys(("unhealthy", "certificate ended", "NotReady", "Crashed", "leftovers"), RED),
+    **dict.fromkeys(("unhealthy", "certificate ended", "NotReady", "Crashed", "leftovers", "damaged"), RED),
 }
 """The ANSI colour code for each state."""
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -53,7 +52,8 @@ def remove_leftovers() -> None:
     """
     import fcntl
 
-    from argosy.deploy.lifecycle.cleanup import REMOVED_MARKER_FILE
+    from argosy.deploy.spec.layout import Layout
+    from argosy.deploy.spec.log_directory import REMOVED_MARKER_FILE, delete_stale_logs
 
     now_s = RealClock().now()
     for logs in Path(well_known.LOGS_ROOT).glob("test-*"):
@@ -65,9 +65,10 @@ def remove_leftovers() -> None:
             _remove_cluster(logs.name)
         with contextlib.suppress(OSError):
             if now_s - (logs / REMOVED_MARKER_FILE).stat().st_mtime > LOG_RETENTION_S:
-                shutil.rmtree(logs)
+                delete_stale_logs(Layout(logs.name))
 
 
 def _remove_cluster(name: str) -> None:
     """Run `argosy down` for a cluster. Raises CommandFailed if it fails."""
-    run([sys.executable, "-m", "argosy.cli", "down", "--name", name], environment=well_known.SAFE_PATH_ENV)
+    line = [sys.executable, "-m", "argosy.cli", "down", "--force", "--name", name]
+    run(line, environment=well_known.SAFE_PATH_ENV)

@@ -1,34 +1,55 @@
-"""Removes everything of a cluster except its logs, whatever state it is in.
+"""Removes everything of a cluster except its logs, and nothing that Argosy did not make for it.
 
 It relies neither on the supervisor nor on intact files. Processes are found by their namespaces and cgroups, by their
-command lines, and from the supervisor's records.
+command lines, and from the supervisor's records. docs/internals/crash-safety.md lists the evidence for each thing.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import signal
 from collections.abc import Callable
+from pathlib import Path
+from typing import Final
 
 from argosy.base import portable_processes, syscalls
 from argosy.base.errors import UserError
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import all_network_kinds
-from argosy.deploy.nodes import loop_devices, mount_leftovers
+from argosy.deploy.nodes import disks, loop_devices, mount_leftovers
+from argosy.deploy.spec import cluster, log_directory, ownership
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.log_directory import delete_stale_logs as delete_stale_logs
+from argosy.deploy.spec.ownership import Contents
 from argosy.deploy.spec.processes import is_supervisor
-from argosy.files import atomic_file
+from argosy.files import mounts
 
 KILL_TIMEOUT_S = 10.0
-REMOVED_MARKER_FILE = "removed"
-"""The marker file in the log directory of a removed cluster."""
+REMOVABLE: Final = (Contents.CLUSTER, Contents.LEFTOVERS, Contents.DAMAGED)
+_RUNTIME_FILES: Final = ("supervisor.lock", "control.sock", "api.sock", "starting.json", "children.json")
+"""Files that show a run directory to be a cluster's, even if its state directory is gone."""
 
 
 class CleanupError(UserError):
-    """Something could not be removed; the message names it."""
+    """Something could not be removed, or is not known to be the cluster's; the message names it."""
+
+
+def classify(layout: Layout) -> Contents:
+    """Return what the cluster's state directory holds. Raises OSError."""
+    try:
+        is_valid = cluster.parse_config(Path(layout.config_file).read_bytes()).name == layout.name
+    except (OSError, ValueError, TypeError, KeyError):
+        is_valid = False
+    return ownership.classify(layout, has_valid_config=is_valid)
+
+
+def check_config_not_lost(layout: Layout) -> None:
+    """Raise CleanupError if the state directory has a cluster's data without a valid configuration."""
+    if classify(layout).has_lost_config:
+        problem = "is damaged or another cluster's" if os.path.lexists(layout.config_file) else "is missing"
+        raise CleanupError(f"{layout.config_file} {problem}; {ownership.describe_way_on(layout)}")
 
 
 def find_cluster_pids(layout: Layout) -> list[int]:
@@ -49,16 +70,24 @@ def find_cluster_pids(layout: Layout) -> list[int]:
     return sorted(found)
 
 
-def remove_config_file(layout: Layout) -> None:
-    """Delete the cluster's configuration file.
+def begin_removal(layout: Layout) -> None:
+    """Record that the cluster is being removed, and delete its configuration, unless the files are not its own.
+
     Every removal does this first, so that an interrupted removal leaves only leftovers and not a broken cluster.
     """
-    atomic_file.remove(layout.config_file)
+    if classify(layout) in REMOVABLE:
+        ownership.mark_removing(layout)
 
 
 def remove_cluster(layout: Layout) -> None:
-    """Kill the processes, then remove namespaces, cgroups, mounts and files. Raises CleanupError."""
-    remove_config_file(layout)
+    """Kill the processes, then remove namespaces, cgroups, mounts and files. Raises CleanupError.
+
+    A state or run directory that is not known to be the cluster's stays as it is.
+    """
+    begin_removal(layout)
+    has_state = classify(layout) is Contents.LEFTOVERS
+    has_run_dir = has_state or _has_runtime_files(layout)
+    has_logs = ownership.owns_logs(layout) if has_state else has_run_dir
 
     def gone() -> bool:
         left = find_cluster_pids(layout)
@@ -75,32 +104,94 @@ def remove_cluster(layout: Layout) -> None:
         )
     if syscalls.IS_LINUX and os.geteuid() == 0:
         _remove_host_resources(layout)
-    _mark_logs(layout)
-    for folder in (layout.run_dir, layout.state_dir):
-        shutil.rmtree(folder, ignore_errors=True)
-        if os.path.exists(folder):
-            raise CleanupError(f"{folder} cannot be removed")
-        with contextlib.suppress(OSError):
-            os.rmdir(os.path.dirname(folder))
-    _mark_logs(layout)  # Again, in case the disk was full.
+    if has_logs:
+        log_directory.mark_removed(layout)
+    try:
+        if has_run_dir:
+            _empty_run_dir(layout)
+        _remove_run_dir_if_empty(layout)
+        if has_state:
+            remove_state_files(layout)
+        if has_logs:
+            log_directory.mark_removed(layout)  # Again, in case the disk was full.
+        if has_state:
+            ownership.delete_record(layout)
+        ownership.release_if_unused(layout)
+    except (OSError, netns.CommandError) as error:
+        raise CleanupError(f"cannot remove the files of cluster {layout.name!r}: {error}") from None
+
+
+def remove_empty_directories(layout: Layout) -> None:
+    """Remove the empty directories that a command leaves if it is killed at its first or last step."""
+    _remove_run_dir_if_empty(layout)
+    ownership.release_if_unused(layout)
+
+
+def _remove_run_dir_if_empty(layout: Layout) -> None:
+    with contextlib.suppress(OSError):
+        os.rmdir(layout.run_dir)
+        os.rmdir(os.path.dirname(layout.run_dir))
+
+
+def remove_state_files(layout: Layout, keep: str = "") -> None:
+    """Unmount what is below the state directory, and delete its entries except the record and the path `keep`.
+
+    A disk or the target of a symbolic link is the user's, so there only Argosy's own entries are deleted. Raises
+    CommandError or OSError.
+    """
+    if syscalls.IS_LINUX and os.geteuid() == 0:
+        mount_leftovers.remove_mount_points(layout)
+        loop_devices.detach_loop_devices(os.path.dirname(layout.node_dir("any")))
+    disks.unmount_below(layout.state_dir)
+    is_shared = os.path.islink(layout.state_dir) or mounts.is_mount_point(layout.state_dir)
+    for name in os.listdir(layout.state_dir):
+        path = f"{layout.state_dir}/{name}"
+        if name not in ownership.RECORDS and path != keep and (not is_shared or ownership.is_own_entry(name)):
+            mounts.remove_tree(path)
 
 
 def remove_leftovers(
     layout: Layout, progress_step: Callable[[str], contextlib.AbstractContextManager[object]]
 ) -> None:
-    """Remove any files, processes and namespaces that remain of a cluster that has no configuration file.
+    """Make room for a new cluster, by removing what an interrupted creation or removal has left.
 
-    They are left when `argosy down` or the cluster's first start is interrupted. `progress_step` shows a progress
-    message during the removal.
+    `progress_step` shows a progress message during the removal. Raises CleanupError, with nothing changed, if
+    anything else is in the way.
     """
+    check_config_not_lost(layout)
+    contents = classify(layout)
+    if contents is Contents.CLUSTER:
+        raise CleanupError(f"another command has just created cluster {layout.name!r}; run this one again")
+    if path := ownership.find_unusable_path(layout):
+        raise CleanupError(f"{path} is neither a directory nor a link to one; mount its disk, or move it away")
+    other = "or choose another --name"
+    if contents is Contents.FOREIGN:
+        raise CleanupError(
+            f"{layout.state_dir} has files that are not a cluster's, such as {ownership.list_entries(layout)[0]}; "
+            f"a new cluster needs an empty directory, so move them away {other}"
+        )
+    if contents is Contents.NOTHING and _list_names(layout.run_dir) and not _has_runtime_files(layout):
+        raise CleanupError(f"{layout.run_dir} has files that are not a cluster's; move them away {other}")
     if has_any_remains(layout):
         with progress_step("leftovers are removed"):
             remove_cluster(layout)
+    elif find_cluster_pids(layout):
+        raise CleanupError(f"cgroup {layout.cgroup} has processes that are not a cluster's; end them {other}")
 
 
-def _mark_logs(layout: Layout) -> None:
-    with contextlib.suppress(OSError), open(f"{layout.log_dir}/{REMOVED_MARKER_FILE}", "a"):
-        pass
+def _empty_run_dir(layout: Layout) -> None:
+    disks.unmount_below(layout.run_dir)
+    # The files that show whose directory it is go last.
+    for name in sorted(_list_names(layout.run_dir), key=_RUNTIME_FILES.__contains__):
+        mounts.remove_tree(f"{layout.run_dir}/{name}")
+
+
+def _has_runtime_files(layout: Layout) -> bool:
+    return any(name in _RUNTIME_FILES for name in _list_names(layout.run_dir))
+
+
+def _list_names(directory: str) -> list[str]:
+    return os.listdir(directory) if os.path.isdir(directory) else []
 
 
 def _own_processes(layout: Layout) -> list[int]:
@@ -116,7 +207,7 @@ def _own_processes(layout: Layout) -> list[int]:
 
 
 def _remove_host_resources(layout: Layout) -> None:
-    """Remove the cluster's network, cgroups and mounts. Raises CleanupError."""
+    """Remove the cluster's network and cgroups. Raises CleanupError."""
     for network in all_network_kinds(layout):
         try:
             network.remove()
@@ -124,39 +215,25 @@ def _remove_host_resources(layout: Layout) -> None:
             raise CleanupError(f"cannot clean up the network: {error}") from None
     if not wait_until(lambda: cgroups.remove_cgroup(layout.cgroup), KILL_TIMEOUT_S):
         raise CleanupError(f"cgroup {layout.cgroup} is still in use")
-    mount_leftovers.remove_mount_points(layout)
-    loop_devices.detach_loop_devices(layout.state_dir)
-    for path in mounts_below((layout.state_dir, layout.run_dir)):
-        with contextlib.suppress(netns.CommandError):
-            netns.run_command(["umount", "--lazy", path])
-
-
-def delete_stale_logs(layout: Layout) -> None:
-    """Delete the logs of a removed cluster, which are kept until its name is reused."""
-    if os.path.exists(f"{layout.log_dir}/{REMOVED_MARKER_FILE}"):
-        shutil.rmtree(layout.log_dir, ignore_errors=True)
 
 
 def has_any_remains(layout: Layout) -> bool:
-    """Return whether any file, process or namespace of the cluster exists."""
-    if os.path.exists(layout.state_dir) or os.path.exists(layout.run_dir) or find_cluster_pids(layout):
+    """Return whether any file, process or namespace exists that is known to be the cluster's."""
+    if classify(layout) in REMOVABLE or _has_runtime_files(layout):
         return True
-    return syscalls.IS_LINUX and os.geteuid() == 0 and bool(_namespaces(layout))
+    if syscalls.IS_LINUX and os.geteuid() == 0:
+        # Anybody can create a cgroup of the cluster's name, so a process in it counts only if it runs Argosy.
+        return bool(_namespaces(layout)) or any(map(_runs_argosy, find_cluster_pids(layout)))
+    return bool(find_cluster_pids(layout))
+
+
+def _runs_argosy(pid: int) -> bool:
+    line = children.read_command_line(pid)
+    return os.path.basename(line[0]) == "slirp4netns" or any(word.startswith("argosy.") for word in line)
 
 
 def _namespaces(layout: Layout) -> list[str]:
     return [path for network in all_network_kinds(layout) for path in network.namespace_paths()]
-
-
-def mounts_below(folders: tuple[str, ...]) -> list[str]:
-    """Return the mount points at or below these directories, deepest first."""
-    found = []
-    with open("/proc/self/mountinfo", encoding="utf-8") as file:
-        for line in file:
-            path = line.split()[4].encode().decode("unicode_escape")
-            if any(path == folder or path.startswith(folder + "/") for folder in folders):
-                found.append(path)
-    return sorted(found, reverse=True)
 
 
 def recorded_child_pids(layout: Layout) -> set[int]:

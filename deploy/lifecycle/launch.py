@@ -20,7 +20,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.cluster import require_config as require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
-from argosy.deploy.spec.shared_directory import create_in
+from argosy.deploy.spec.shared_directory import create_in, create_state_dir
 from argosy.host import real_host
 
 SUPERVISOR_START_TIMEOUT_S: Final = 20.0
@@ -102,8 +102,9 @@ def write_cluster_files(config: ClusterConfig, layout: Layout) -> None:
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.network.network import build_topology
 
+    create_state_dir(layout)
     cleanup.delete_stale_logs(layout)
-    for folder, mode in ((layout.state_dir, 0o700), (layout.run_dir, 0o700), (layout.log_dir, 0o755)):
+    for folder, mode in ((layout.run_dir, 0o700), (layout.log_dir, 0o755)):
         os.makedirs(folder, mode=mode, exist_ok=True)
     cluster.save_config(config, layout)
     certificates.ensure_certificates(layout, config, build_topology(layout, config), real_host())
@@ -202,7 +203,7 @@ def delete_cluster(layout: Layout) -> None:
         from argosy.deploy.chaos import inject
 
         inject.heal_leftovers(layout)
-    cleanup.remove_config_file(layout)
+    cleanup.begin_removal(layout)
     with contextlib.suppress(control_socket.ControlError):
         _end_supervisor(layout, remove=True)
     cleanup.remove_cluster(layout)

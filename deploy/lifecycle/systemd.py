@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -79,13 +80,19 @@ def unit_text(layout: Layout, kubeconfig: str, python: str = sys.executable) -> 
     return UNIT_TEMPLATE.format(
         name=layout.name,
         config_file=layout.config_file,
-        state=layout.state_dir,
+        state=" ".join(_state_paths(layout)),
         after=" ".join(["network-online.target", *_local_control_planes(config)]),
         module=MAIN_MODULE,
         kubeconfig=_quote(f"KUBECONFIG={kubeconfig}"),
         python=_quote(python),
         stop_s=STOP_TIMEOUT_S + (node_stop.node_shutdown_timeout_s(config) if config is not None else 0.0),
     )
+
+
+def _state_paths(layout: Layout) -> list[str]:
+    """Return the state directory, and its target if it is behind a symbolic link, whose disk must be mounted too."""
+    target = os.path.realpath(layout.state_dir)
+    return [layout.state_dir] if target == layout.state_dir else [layout.state_dir, _quote(target)]
 
 
 def _local_control_planes(config: cluster.ClusterConfig | None) -> list[str]:
@@ -119,6 +126,7 @@ def install_unit(layout: Layout, kubeconfig: str) -> str:
             f"this machine's init is not systemd: configure it to run `argosy up{cluster_name_flag(layout.name)}` "
             "at boot"
         )
+    check_unit_is_own(layout)
     text = unit_text(layout, kubeconfig)
     if _is_forking(layout):
         if pid := _supervisor_as_main_process(layout):
@@ -135,6 +143,7 @@ def install_unit(layout: Layout, kubeconfig: str) -> str:
 
 def remove_unit(layout: Layout) -> bool:
     """Remove the unit but leave the cluster running. Return whether there was one. Raises SystemdError, OSError."""
+    check_unit_is_own(layout)
     is_booted, removed = os.path.isdir(SYSTEMD_RUNTIME_DIR), Path(_removed_path(layout))
     if os.path.exists(unit_path(layout)):
         if is_booted:
@@ -152,6 +161,17 @@ def remove_unit(layout: Layout) -> bool:
         _systemctl("daemon-reload")
     removed.unlink()
     return True
+
+
+def has_foreign_unit(layout: Layout) -> bool:
+    """Return whether a unit has the name of the cluster's, but is the user's own or masked."""
+    return os.path.lexists(unit_path(layout)) and not _own_text(layout)
+
+
+def check_unit_is_own(layout: Layout) -> None:
+    """Raise SystemdError if a unit has the name of the cluster's, and Argosy did not write it."""
+    if has_foreign_unit(layout):
+        raise SystemdError(f"{unit_path(layout)} was not written by Argosy; move it away first")
 
 
 def _removed_path(layout: Layout) -> str:
@@ -204,10 +224,19 @@ def supervisor_pid(layout: Layout) -> int:
 
 
 def _installed_text(layout: Layout) -> str:
-    if not is_host_root():
-        return ""  # The unit would be that of root's cluster with this name.
+    # For another user, the unit would be that of root's cluster with this name.
+    return _own_text(layout) if is_host_root() else ""
+
+
+def _own_text(layout: Layout) -> str:
+    """Return the unit's text if any release of Argosy wrote it for this cluster, and otherwise ""."""
+    name = re.escape(layout.name)
+    own = (
+        rf"^(Description=Argosy: (what of )?cluster {name}( is on this machine)?|ExecStart=.* {MAIN_MODULE} {name})$"
+    )
     with contextlib.suppress(OSError), open(unit_path(layout), encoding="utf-8", errors="replace") as file:
-        return file.read()
+        text = file.read()
+        return text if re.search(own, text, re.MULTILINE) else ""
     return ""
 
 

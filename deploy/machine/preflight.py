@@ -193,7 +193,10 @@ def check_file_system(config: ClusterConfig) -> None:
 
     Containers' root file systems are overlays too, and cannot be stored on another overlay.
     """
-    if any(not node.disk_bytes for node in config.nodes) and file_system_type(STATE_ROOT) == "overlay":
+    if (
+        any(not node.disk_bytes for node in config.nodes)
+        and file_system_type(f"{STATE_ROOT}/{config.name}") == "overlay"
+    ):
         raise PreflightError(str(disk.OVERLAY_PROBLEM))
 
 

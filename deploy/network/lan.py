@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import contextlib
 import ipaddress
+import json
 import os
-import shutil
 from collections.abc import Sequence
 
 from argosy import logs
@@ -100,6 +100,8 @@ class Lan:
         self._is_segmented = is_segmented
         self._pod_bridges = pod_bridges
         self._marks = f"{layout.run_dir}/{_READY_DIRECTORY}"
+        self._alias = f"argosy-{layout.name}"
+        """The alias of `lo` in each namespace, which identifies it even if the run directory is gone."""
         self._extra_ips: dict[str, tuple[str, ...]] = {}
         """The additional addresses that each member was given."""
 
@@ -162,20 +164,34 @@ class Lan:
         everything in it.
         """
         self._unmark(name)
-        if self._layout.netns_name("lan") in netns.list_namespaces():
+        if self._own(["lan"]):
             netns.run_ip_batch([f"link del {veth_name(name)}"], self._layout.netns_name("lan"), force=True)
         self._delete([name])
 
     def remove(self) -> None:
-        """Delete all of the cluster's namespaces, including unrecorded ones."""
-        members = [name.removeprefix(self._layout.netns_prefix) for name in self._existing()]
-        shutil.rmtree(self._marks, ignore_errors=True)
-        machine_link.remove_host_link(self._layout)
+        """Delete all of the cluster's namespaces."""
+        members = self._existing()
+        self._unmark("lan")
+        machine_link.remove_host_link(self._layout, has_lan="lan" in members)
         self._delete(members)
+        for member in _list_names(self._marks):
+            os.unlink(f"{self._marks}/{member}")
+        with contextlib.suppress(OSError):
+            os.rmdir(self._marks)
+
+    def check_names_are_free(self, members: Sequence[str]) -> None:
+        """Raise CommandError if somebody else has a namespace with the name of one of these members."""
+        existing, own = netns.list_namespaces(), self._own(members)
+        for member in members:
+            if (name := self._layout.netns_name(member)) in existing and member not in own:
+                raise netns.CommandError(
+                    f"the network namespace {name} exists, and Argosy did not make it for cluster "
+                    f"{self._layout.name!r}; choose another name, or delete it with `ip netns del {name}`"
+                )
 
     def namespace_paths(self) -> list[str]:
         """Return the paths of the cluster's existing namespaces."""
-        return [f"{netns.NETNS_DIR}/{name}" for name in self._existing()]
+        return [self._layout.netns_path(member) for member in self._existing()]
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
         """Add a route for each pod CIDR via its node's address, in the network namespace of the LAN's bridge.
@@ -192,28 +208,43 @@ class Lan:
         netns.run_ip_batch([f"route del {cidr}" for cidr in cidrs], self._layout.netns_name("lan"), force=True)
 
     def _existing(self) -> list[str]:
-        from argosy.deploy.spec.layout import parse_netns_name
+        """Return the members whose namespaces exist and are the cluster's."""
+        prefix = self._layout.netns_prefix
+        return self._own([name.removeprefix(prefix) for name in netns.list_namespaces() if name.startswith(prefix)])
 
-        # A node may have any name, so a namespace's name does not always identify its cluster.
-        known: set[str] = set()
-        for folder in (self._marks, os.path.dirname(self._layout.node_dir("any"))):
-            with contextlib.suppress(FileNotFoundError):
-                known.update(self._layout.netns_name(member) for member in os.listdir(folder))
-        found = []
-        for name in netns.list_namespaces():
-            with contextlib.suppress(ValueError):
-                if name in known or parse_netns_name(name)[0] == self._layout.name:
-                    found.append(name)
-        return found
+    def _own(self, members: Sequence[str]) -> list[str]:
+        """Return those of these members whose namespaces exist, and were made for this cluster.
+
+        The name proves nothing: `argosy-a-node-b-lan` may be the user's, or belong to cluster `a` or `a-node-b`.
+        """
+        existing = set(netns.list_namespaces())
+        return [name for name in members if self._layout.netns_name(name) in existing and self._is_own(name)]
+
+    def _is_own(self, member: str) -> bool:
+        with contextlib.suppress(OSError):
+            if self._is_complete(member) or not os.path.getsize(f"{self._marks}/{member}"):
+                return True
+        with contextlib.suppress(netns.CommandError):
+            line = ["nsenter", f"--net={self._layout.netns_path(member)}", "--", "ip", "-json", "link", "show", "lo"]
+            return bool(json.loads(netns.run_command(line))[0].get("ifalias") == self._alias)
+        return False
+
+    def _add(self, members: Sequence[str]) -> None:
+        """Create the namespaces of these members, each after an empty marker that says it is the cluster's."""
+        self.check_names_are_free(members)
+        for member in members:
+            with open(f"{self._marks}/{member}", "w", encoding="ascii"):
+                pass
+        netns.add_namespaces(map(self._layout.netns_name, members))
 
     def _make_bridge(self) -> None:
         lan = self._layout.netns_name("lan")
-        netns.add_namespaces([lan])
+        self._add(["lan"])
         netns.set_sysctls(self._layout.netns_path("lan"), _ROUTER | (_IPV6 | _FORWARDING if self._has_ipv6 else {}))
         refused = (*self._pods, *self._services, *((lan_ipv6_cidr(self._lan), _MAPPED) if self._has_ipv6 else ()))
         netns.run_ip_batch(
             [
-                "link set lo up",
+                f"link set lo up alias {self._alias}",
                 # Fix the MAC address, or the bridge would take a port's and change it as ports come and go.
                 f"link add {BRIDGE_NAME} address {BRIDGE_MAC} type bridge",
                 *(f"addr add {address} dev {BRIDGE_NAME}" for address in self._on_link(self._gateway)),
@@ -254,6 +285,9 @@ class Lan:
         if is_in_rootless_cluster() or machine_link.has_host_link(self._layout):
             return
         try:
+            machine_link.remove_host_link(
+                self._layout, has_lan=True
+            )  # An interrupted start may have left half of it.
             machine_link.create_host_link(self._layout, self._lan, BRIDGE_NAME, ipv6=self._has_ipv6)
         except (lan_cidrs.CidrInUseError, netns.CommandError) as error:
             log.warning("cannot link this machine to the cluster's LAN", error=error)
@@ -261,11 +295,10 @@ class Lan:
     def _make_members(self, members: Sequence[NetworkMember]) -> None:
         layout = self._layout
         lan = layout.netns_name("lan")
-        existing = set(netns.list_namespaces())
-        stale = [member.name for member in members if layout.netns_name(member.name) in existing]
+        names = [member.name for member in members]
         netns.run_ip_batch([f"link del {veth_name(member.name)}" for member in members], lan, force=True)
-        self._delete(stale)
-        netns.add_namespaces(layout.netns_name(member.name) for member in members)
+        self._delete(names)
+        self._add(names)
         if self._has_ipv6:
             for member in members:  # before its link is created, which inherits the defaults
                 settings = _IPV6 | (_FORWARDING if member.is_node else {"ipv6/ip_nonlocal_bind": "1"})
@@ -281,7 +314,7 @@ class Lan:
             netns.set_sysctls(path, _NODE if member.is_node else {})
             netns.run_ip_batch(
                 [
-                    "link set lo up",
+                    f"link set lo up alias {self._alias}",
                     *(f"addr add {address} dev eth0" for address in self._on_link(member.ip)),
                     "link set eth0 up",
                     f"route add default via {self._gateway}",
@@ -298,9 +331,11 @@ class Lan:
             self._mark(member.name)
 
     def _delete(self, members: Sequence[str]) -> None:
-        existing = set(netns.list_namespaces())
-        wanted = [self._layout.netns_name(name) for name in members]
-        netns.run_ip_batch([f"netns del {name}" for name in wanted if name in existing], force=True)
+        own = self._own(members)
+        netns.run_ip_batch([f"netns del {self._layout.netns_name(name)}" for name in own], force=True)
+        for member in members:
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(f"{self._marks}/{member}")
 
     def _is_complete(self, member: str) -> bool:
         """Return whether the network namespace of a LAN host was set up completely.
@@ -318,8 +353,13 @@ class Lan:
             file.write(str(inode))
 
     def _unmark(self, member: str) -> None:
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(f"{self._marks}/{member}")
+        """Mark a complete namespace as incomplete. The empty marker still says that it is the cluster's."""
+        if self._is_complete(member):
+            os.truncate(f"{self._marks}/{member}", 0)
+
+
+def _list_names(directory: str) -> list[str]:
+    return os.listdir(directory) if os.path.isdir(directory) else []
 
 
 def _on_loopback(verb: str, ip: str) -> str:

@@ -14,7 +14,9 @@ The address and route disappear with the veth, and the veth with the LAN's names
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
+import json
 import socket
 
 from argosy.base.ip_families import IPV6
@@ -76,6 +78,23 @@ def host_device_name(layout: Layout) -> str:
 
 def has_host_link(layout: Layout) -> bool:
     """Return whether the host has a link to this cluster's LAN. Only root's clusters have one."""
+    if _has_device(layout):
+        with contextlib.suppress(netns.CommandError):
+            (link,) = json.loads(netns.run_command(["ip", "-json", "link", "show", "dev", host_device_name(layout)]))
+            return bool(link.get("ifalias") == f"argosy-{layout.name}")
+    return False
+
+
+def check_name_is_free(layout: Layout) -> None:
+    """Raise CommandError if somebody else has a device with the name of the host's link to this cluster's LAN."""
+    if _has_device(layout) and not has_host_link(layout):
+        raise netns.CommandError(
+            f"the network device {host_device_name(layout)} exists, and Argosy did not make it for cluster "
+            f"{layout.name!r}; choose another --name"
+        )
+
+
+def _has_device(layout: Layout) -> bool:
     return is_host_root() and any(name == host_device_name(layout) for _, name in socket.if_nameindex())
 
 
@@ -116,7 +135,7 @@ def create_host_link(layout: Layout, lan: str, bridge: str, *, ipv6: bool = Fals
         if ipv6:
             _add_ipv6(layout, lan, bridge)
     except netns.CommandError:
-        remove_host_link(layout)
+        remove_host_link(layout, has_lan=True)
         raise
 
 
@@ -155,7 +174,10 @@ def _add_ipv6(layout: Layout, lan: str, bridge: str) -> None:
     )
 
 
-def remove_host_link(layout: Layout) -> None:
-    """Delete the host's link to the LAN, if it exists."""
+def remove_host_link(layout: Layout, *, has_lan: bool = False) -> None:
+    """Delete the host's link to the LAN, if it exists. `has_lan` says that the LAN's namespace is the cluster's."""
     if has_host_link(layout):
         netns.run_ip_batch([f"link del {host_device_name(layout)}"], force=True)
+    elif has_lan and _has_device(layout):
+        # The link may not have its alias yet. Deleting the LAN's end cannot hit somebody else's device.
+        netns.run_ip_batch([f"link del {LAN_SIDE_DEVICE}"], layout.netns_name("lan"), force=True)

@@ -86,6 +86,8 @@ class MachineNetwork:
         os.makedirs(f"{self._marks}/nodes", mode=0o700, exist_ok=True)
         for member in members:
             if member.is_node:
+                if not os.path.exists(f"{self._marks}/nodes/{member.name}"):
+                    pod_bridge.check_no_foreign_bridge()
                 with open(f"{self._marks}/nodes/{member.name}", "w", encoding="ascii"):
                     pass
                 self._apply_sysctls()

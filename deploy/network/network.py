@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from argosy.base.ip_families import IPV6
-from argosy.deploy.network import machine_network
+from argosy.deploy.network import machine_link, machine_network
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.machine_network import MachineNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -66,6 +66,14 @@ def build_network(layout: Layout, config: ClusterConfig) -> ClusterNetwork:
         own_cni=config.has_builtin_cni,
         uses_ipvs=config.proxy_mode == "ipvs",
     )
+
+
+def check_names_are_free(layout: Layout, config: ClusterConfig) -> None:
+    """Raise CommandError if somebody else has a namespace or device with a name that the cluster's LAN needs."""
+    if config.is_on_lan:
+        members = build_topology(layout, config).network_members
+        Lan(layout).check_names_are_free(["lan", *(member.name for member in members)])
+        machine_link.check_name_is_free(layout)
 
 
 def all_network_kinds(layout: Layout) -> tuple[ClusterNetwork, ...]:

@@ -50,6 +50,16 @@ def ensure_pod_bridge(path: str, pods: Sequence[str]) -> None:
     _apply(inside, pods, link["address"])
 
 
+def check_no_foreign_bridge() -> None:
+    """Raise CommandError if the host has a pod bridge that is not Argosy's, which a node would delete."""
+    for link in json.loads(netns.run_command(["ip", "-j", "link", "show"])):
+        if link["ifname"] == POD_BRIDGE and link.get("address") != BRIDGE_MAC:
+            raise netns.CommandError(
+                f"this machine has a network device {POD_BRIDGE} that Argosy did not make; remove it, or the cluster "
+                "that it belongs to"
+            )
+
+
 def _apply(inside: list[str], pods: Sequence[str], address: str) -> None:
     try:
         netns.run_command([*inside, "nft", "-f", "-"], stdin=bridge_table(pods, address).replace_script)

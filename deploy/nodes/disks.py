@@ -9,12 +9,20 @@ from __future__ import annotations
 
 import contextlib
 import os
+from pathlib import Path
 from typing import Final
 
+from argosy.base import syscalls
+from argosy.base.errors import UserError
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import Layout
+from argosy.files import mounts
 
 MIN_DISK_BYTES: Final = 64 << 20
+
+
+class ForeignMountError(UserError):
+    """A directory cannot be deleted, because the user has mounted or linked something there."""
 
 
 def node_data_dir(layout: Layout, name: str) -> str:
@@ -50,10 +58,63 @@ def ensure_disk(directory: str, size_bytes: int) -> None:
         os.rmdir(f"{directory}/lost+found")
 
 
-def delete_disk(directory: str) -> None:
-    """Lazily unmount a disk and delete its image. Raises OSError."""
-    if has_dedicated_disk(directory):
-        with contextlib.suppress(netns.CommandError):
-            netns.run_command(["umount", "--lazy", directory])
+def check_deletable(directory: str, disk_dir: str) -> None:
+    """Raise ForeignMountError if a node's or etcd member's directory is a symbolic link, or has the user's mount.
+
+    `disk_dir` is where `ensure_disk` may have mounted its disk.
+    """
+    if os.path.islink(directory):
+        raise ForeignMountError(f"{directory} is a symbolic link that Argosy did not make; remove the link first")
+    found = [*mounts.mounts_below(directory), *([directory] if mounts.is_mount_point(directory) else [])]
+    own = os.path.realpath(disk_dir) if _is_own_disk(disk_dir) else ""
+    if foreign := [path for path in found if os.path.realpath(path) != own]:
+        raise ForeignMountError(f"{foreign[0]} is a mount that Argosy did not make; unmount it first")
+
+
+def delete_directory(directory: str, disk_dir: str) -> None:
+    """Delete a node's or etcd member's directory, and its disk at `disk_dir` if it has one.
+
+    Raises ForeignMountError, with nothing changed, CommandError or OSError.
+    """
+    check_deletable(directory, disk_dir)
+    if _is_own_disk(disk_dir):
+        netns.run_command(["umount", "--lazy", disk_dir])
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(directory + ".disk")
+        os.unlink(disk_dir + ".disk")
+    mounts.remove_tree(directory)
+
+
+def unmount_below(directory: str) -> None:
+    """Unmount everything below a directory, and remove the mount points that are empty. Raises CommandError."""
+    left = points = mounts.mounts_below(directory)
+    if not syscalls.IS_LINUX:
+        return  # `mounts.remove_tree` then asks the user to do it.
+    for path in points:
+        if any(other.startswith(f"{path}/") for other in points):
+            # Unmounting inside a recursive bind mount would otherwise also unmount the originals.
+            with contextlib.suppress(netns.CommandError):
+                netns.run_command(["mount", "--make-rslave", path])
+    while left:
+        errors = []
+        for path in left:
+            try:
+                netns.run_command(["umount", "--lazy", path])
+            except netns.CommandError as error:  # A mount that another one hides goes in the next round.
+                errors.append(error)
+        before, left = left, [path for path in mounts.mounts_below(directory) if os.path.lexists(path)]
+        if len(left) >= len(before):
+            raise errors[0] if errors else netns.CommandError(f"{left[0]} is still mounted")
+    top = Path(os.path.realpath(directory))
+    for point in map(Path, points):
+        with contextlib.suppress(OSError):
+            for empty in (point, *point.parents[: point.parents.index(top)]):
+                empty.rmdir()
+
+
+def _is_own_disk(directory: str) -> bool:
+    """Return whether the file system at `directory` is the image that `ensure_disk` made for it."""
+    with contextlib.suppress(OSError):
+        device = os.stat(directory).st_dev
+        backing = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/loop/backing_file").read_bytes()
+        return os.path.samefile(backing.removesuffix(b"\n"), directory + ".disk")
+    return False

@@ -36,6 +36,7 @@ from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
 from argosy.deploy.spec.topology import NodeLocation, Topology
+from argosy.files.mounts import unescape
 from argosy.pod_network import third_party_cni
 
 CRICTL_PATH: Final = "/run/argosy/bin/crictl"
@@ -71,7 +72,7 @@ def parse_disk_mount_points(mountinfo: str) -> list[str]:
     found = []
     for line in mountinfo.splitlines():
         left, _, right = line.partition(" - ")
-        path = left.split()[4].encode().decode("unicode_escape")
+        path = unescape(left.split(" ")[4])
         if path != "/" and right.split()[0] in _DISK_KINDS and not _masked(path):
             found.append(path)
     return sorted(set(found))

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import signal
 from pathlib import Path
 from typing import Final
@@ -23,8 +22,9 @@ from argosy.deploy.linux.netns import NETNS_DIR
 from argosy.deploy.nodes import boot
 from argosy.deploy.rootless import scope, user_namespace
 from argosy.deploy.rootless.errors import RootlessError
-from argosy.deploy.spec import cluster
+from argosy.deploy.spec import cluster, ownership
 from argosy.deploy.spec.layout import Layout
+from argosy.files import mounts
 
 HOST_RUN_DIR: Final = "/run/.host"
 NGINX_TEMP_DIR: Final = "/var/lib/nginx"
@@ -146,4 +146,6 @@ def _clear_last_run(layout: Layout) -> None:
     for pid in children.read_recorded_pids(layout.children_file):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
-    shutil.rmtree(layout.run_dir, ignore_errors=True)
+    if ownership.is_listed(layout.state_dir):
+        with contextlib.suppress(OSError):
+            mounts.remove_tree(layout.run_dir)

@@ -19,7 +19,7 @@ from argosy import versions
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IpFamily, ip_family, join_host_port
 from argosy.base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag, is_host_root
-from argosy.deploy.spec import restore_marker
+from argosy.deploy.spec import ownership, restore_marker
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
     CLUSTER_DOMAIN,
@@ -412,6 +412,8 @@ def save_config(config: ClusterConfig, layout: Layout) -> None:
     create_state_dir(layout)
     written = encode_for_earlier_releases(config) if _has_earlier_format(layout) else encode_config(config)
     atomic_file.write(layout.config_file, written, 0o644)
+    if config.name == layout.name:  # A copy of another cluster's directory is not claimed.
+        ownership.mark_created(layout)
 
 
 def migrate_config(layout: Layout) -> None:
@@ -471,7 +473,7 @@ def load_config(layout: Layout) -> ClusterConfig | None:
             raise ConfigError(
                 f"the restore of cluster {layout.name!r} was interrupted; "
                 f"run `argosy restore {marker.file}{cluster_name_flag(layout.name)}` again to finish it, "
-                f"with the same flags, or `argosy down{cluster_name_flag(layout.name)}` to remove the cluster"
+                f"with the same flags, or `argosy down{cluster_name_flag(layout.name)}` to delete what it restored"
             )
         with open(layout.config_file, "rb") as file:
             return parse_config(file.read())
@@ -481,7 +483,7 @@ def load_config(layout: Layout) -> ClusterConfig | None:
         raise ConfigError(f"cluster {layout.name!r} belongs to root; run the command with sudo") from None
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise ConfigError(
-            f"{layout.config_file} cannot be read ({error}); `argosy down{cluster_name_flag(layout.name)}` removes it"
+            f"{layout.config_file} cannot be read ({error}); {ownership.describe_way_on(layout)}"
         ) from None
 
 
@@ -512,6 +514,8 @@ def require_config(layout: Layout) -> ClusterConfig:
     """Return the configuration of an existing cluster. Raises ConfigError if there is none."""
     config = load_config(layout)
     if config is None:
+        if ownership.classify(layout).has_lost_config:
+            raise ConfigError(f"{layout.config_file} is missing; {ownership.describe_way_on(layout)}")
         others = [name for name in list_clusters() if name != layout.name]
         there = f"; existing clusters: {', '.join(others)}" if others else ""
         if not is_host_root():
@@ -532,10 +536,10 @@ def _with_tuples(read: dict[str, Any]) -> dict[str, Any]:
 
 
 def list_clusters() -> list[str]:
-    """Return the names of the clusters that have a state or run directory on this machine."""
+    """Return the names of the clusters that have files or a run directory on this machine."""
     found: set[str] = set()
-    for folder in (STATE_ROOT, RUN_ROOT):
+    for folder, is_listed in ((STATE_ROOT, ownership.is_listed), (RUN_ROOT, os.path.isdir)):
         with contextlib.suppress(FileNotFoundError):
-            found.update(entry.name for entry in os.scandir(folder) if entry.is_dir())
+            found.update(entry.name for entry in os.scandir(folder) if entry.is_dir() and is_listed(entry.path))
     # A mounted file system has `lost+found`.
     return sorted(filter(is_cluster_name, found))

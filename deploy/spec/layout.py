@@ -380,14 +380,3 @@ class Layout:
     def node_cgroup(self, node: str) -> str:
         """Return the name of the cgroup that holds all of a node's processes."""
         return f"{self.cgroup}/{node}"
-
-
-def parse_netns_name(namespace: str) -> tuple[str, str]:
-    """Split a namespace name into cluster and member. Raises ValueError if it is not Argosy's.
-
-    Cluster names may contain dashes, so the member is recognized by its known forms.
-    """
-    match = re.fullmatch(r"argosy-(?P<name>.+?)-(?P<member>lan|etcd-\d+|cp-\d+|node-.+)", namespace)
-    if match is None:
-        raise ValueError(f"{namespace!r} is not a network namespace of an Argosy cluster")
-    return match["name"], match["member"]

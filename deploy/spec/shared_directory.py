@@ -7,6 +7,7 @@ import os
 from collections.abc import Callable
 from typing import Final
 
+from argosy.deploy.spec import ownership
 from argosy.deploy.spec.layout import Layout
 
 MAX_RETRIES: Final = 10
@@ -27,5 +28,10 @@ def create_in(directory: str, create: Callable[[], object]) -> None:
 
 
 def create_state_dir(layout: Layout) -> None:
-    """Create a cluster's state directory unless it exists. Raises OSError."""
-    create_in(os.path.dirname(layout.state_dir), lambda: os.makedirs(layout.state_dir, mode=0o700, exist_ok=True))
+    """Create a cluster's state directory unless it exists, and claim it if it is empty. Raises OSError."""
+
+    def create() -> None:
+        os.makedirs(layout.state_dir, mode=0o700, exist_ok=True)
+        ownership.claim_if_empty(layout)
+
+    create_in(os.path.dirname(layout.state_dir), create)

@@ -10,7 +10,6 @@ import asyncio
 import contextlib
 import functools
 import os
-import shutil
 from collections.abc import Awaitable, Callable
 from typing import Final
 
@@ -69,7 +68,14 @@ class NodeRemover:
                 await self._delete_object(name)
                 await config_change.update_config(self._layout, lambda config: config.without_node(name))
                 await self._reload()
-            except (ApiError, ConfigError, config_change.ConfigBusyError, netns.CommandError, OSError) as error:
+            except (
+                ApiError,
+                ConfigError,
+                config_change.ConfigBusyError,
+                disks.ForeignMountError,
+                netns.CommandError,
+                OSError,
+            ) as error:
                 log.warning("cannot remove node; will retry", node=name, error=error)
                 await asyncio.sleep(RETRY_DELAY_S)
             else:
@@ -86,14 +92,15 @@ class NodeRemover:
             await api.close()
 
     def _remove_traces(self, name: str) -> None:
-        """Delete a node's disk, files and cgroup. Raises CommandError or OSError while any is still in use."""
+        """Delete a node's disk, files and cgroup.
+
+        Raises CommandError or OSError while any is still in use, and ForeignMountError.
+        """
         # Clear it again, in case the previous supervisor died before the node exited.
         self._clear(name)
         loop_devices.detach_loop_devices(disks.node_data_dir(self._layout, name))
-        disks.delete_disk(disks.node_data_dir(self._layout, name))
         image_loading.forget_node_images(self._layout, name)
-        with contextlib.suppress(FileNotFoundError):
-            shutil.rmtree(self._layout.node_dir(name))
+        disks.delete_directory(self._layout.node_dir(name), disks.node_data_dir(self._layout, name))
         for path in (self._layout.fault_controls_file(name), self._layout.hold_file(name)):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(path)

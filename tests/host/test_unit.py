@@ -15,6 +15,7 @@ API_IS_READY = "kubectl get --raw /readyz"
 STORE = "/var/lib/argosy/argosy/stores"
 RELEASED_UNIT = """\
 [Unit]
+Description=Argosy: cluster argosy
 Wants=network-online.target
 After=network-online.target
 ConditionPathExists=/var/lib/argosy/argosy/cluster.json
@@ -116,4 +117,5 @@ def test_down_leaves_no_unit_even_while_its_start_keeps_failing(kept: Cluster) -
     kept.vm.run("argosy stop; echo broken >/var/lib/argosy/argosy/cluster.json")
     kept.vm.run(f"systemctl start --no-block {UNIT}")
     kept.vm.wait_for(f"test $(systemctl show --value -p NRestarts {UNIT}) -ge 2")
+    kept.vm.run("! argosy down && argosy down --force")
     kept.assert_down_leaves_nothing()

@@ -30,6 +30,7 @@ def reserve_cluster(name: str, directory: Path) -> Iterator[None]:
     """Reserve a cluster name and an empty private directory, after removing what a killed run left of them."""
     with lock_name(name):
         cleanup.remove_cluster(Layout(name))
+        shutil.rmtree(Layout(name).state_dir, ignore_errors=True)  # A half-extracted archive has no record.
         shutil.rmtree(directory, ignore_errors=True)
         directory.mkdir(mode=0o700)
         try:

@@ -41,11 +41,11 @@ def list_clusters(
 def _describe(name: str) -> dict[str, str | int]:
     """Return a cluster's row for `argosy clusters`: its name, state, numbers of nodes and etcd members, and context.
 
-    The state is `leftovers` if the cluster has no readable configuration.
+    Without a readable configuration, the state is `damaged` if the cluster has data to keep, and else `leftovers`.
     """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import unfinished
-    from argosy.deploy.spec import cluster, restore_marker
+    from argosy.deploy.spec import cluster, ownership, restore_marker
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
@@ -54,7 +54,7 @@ def _describe(name: str) -> dict[str, str | int]:
     except cluster.ConfigError:
         config = None
     if config is None:
-        state = "leftovers"
+        state = "damaged" if ownership.classify(layout).has_lost_config else "leftovers"
     elif unfinished.list_interrupted(layout) or restore_marker.find_interrupted_restore(layout):
         state = "interrupted"
     else:

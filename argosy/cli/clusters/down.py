@@ -26,51 +26,73 @@ def down(
     force: Annotated[
         bool,
         typer.Option(
-            "--force", help="Delete this control plane even if it cannot notify the cluster's other control planes."
+            "--force",
+            help="Delete the cluster even if its cluster.json is damaged or missing, or if this control plane cannot "
+            "notify the others.",
         ),
     ] = False,
     _kubeconfig: KubeconfigOption = "",
 ) -> None:
     """Delete a cluster and its data, keeping only its logs.
 
-    This works whatever state the cluster is in.
+    This works whether the cluster is running, stopped or half changed. What is mounted below its state directory is
+    unmounted and keeps its files.
     """
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.crash_safety import unfinished
-    from argosy.deploy.lifecycle.credentials import user_kubeconfigs
+    from argosy.deploy.spec import ownership
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
+    if not force:
+        cleanup.check_config_not_lost(layout)
     is_root = os.geteuid() == 0
     if not is_root:
         _enter_rootless_remains(layout)
     with unfinished.ChangeTracker(layout) as change:
-        if os.path.exists(layout.config_file):
+        is_whole = cleanup.classify(layout) is ownership.Contents.CLUSTER
+        if is_whole:
             with contextlib.suppress(OSError):  # A full disk must not keep a cluster from being removed.
                 change.begin("down")
-        if is_root:
+        if is_root and is_whole:
             _leave_etcd_cluster(layout, force=force)
+        if is_root and systemd.has_foreign_unit(layout):
+            print(f"Note: {systemd.unit_path(layout)} is kept, because Argosy did not write it.")
+        elif is_root:
             systemd.remove_unit(layout)
         if cleanup.has_any_remains(layout):
-            with (
-                launch.lock_cluster(layout),
-                Progress().step(f"cluster {name!r} is removed", to=f"remove cluster {name!r}"),
-            ):
-                launch.delete_cluster(layout)
-            print(f"Its logs are in {layout.log_dir}.")
+            _delete(layout)
         else:
-            if os.path.exists(layout.lock_file) or os.path.exists(layout.renewal_lock_file):
-                with launch.lock_cluster(
-                    layout
-                ):  # Releasing the lock removes the files that a killed command has left.
-                    pass
+            if any(map(os.path.exists, (layout.lock_file, layout.renewal_lock_file, layout.run_dir))):
+                # Releasing the lock removes the files that a killed command has left.
+                with launch.lock_cluster(layout):
+                    cleanup.remove_empty_directories(layout)
             print(
                 f"There is no cluster {name!r}."
                 if is_root
                 else f"You have no cluster {name!r}. If root created it, try sudo."
             )
-    # This comes last, so that a broken kubeconfig cannot prevent the deletion.
-    user_kubeconfigs.remove_cluster_context(os.environ, name)
+    if kept := ownership.list_entries(layout):
+        shown = ", ".join(kept[:3]) + (" and more" if kept[3:] else "")
+        print(f"Note: {layout.state_dir} keeps what is not known to be this cluster's: {shown}.")
+
+
+def _delete(layout: Layout) -> None:
+    """Delete a cluster and its kubeconfig entries. Raises CleanupError, or KubeconfigError once the rest is done."""
+    from argosy.deploy.lifecycle import cleanup, launch
+    from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
+
+    problem, name = None, layout.name
+    with launch.lock_cluster(layout), Progress().step(f"cluster {name!r} is removed", to=f"remove cluster {name!r}"):
+        try:
+            if cleanup.classify(layout) in cleanup.REMOVABLE:
+                user_kubeconfigs.remove_cluster_context(os.environ, layout)
+        except (kubeconfig.KubeconfigError, OSError) as error:  # A broken kubeconfig must not prevent the deletion.
+            problem = error
+        launch.delete_cluster(layout)
+    print(f"Its logs are in {layout.log_dir}.")
+    if problem is not None:
+        raise problem
 
 
 def _enter_rootless_remains(layout: Layout) -> None:

@@ -117,8 +117,9 @@ def _create_cluster(given: Namespace) -> None:
                 _run_argosy(given, "down", f"--name={name}", capture=True)
             raise
         finally:
-            with contextlib.suppress(FileNotFoundError):
-                marker.touch()
+            if name in cluster.list_clusters():
+                with contextlib.suppress(FileNotFoundError):
+                    marker.touch()
     _export_kubeconfig(given)
     _connect_containers(name)
     flag = "".join(f" --kubeconfig {path}" for path in given.kubeconfig[-1:] if path)
@@ -126,13 +127,16 @@ def _create_cluster(given: Namespace) -> None:
 
 
 def _delete_cluster(given: Namespace) -> None:
+    from argosy.deploy.lifecycle import cleanup
+    from argosy.deploy.spec.ownership import Contents
+
     _log(given, f'Deleting cluster "{given.name}" ...')
     nodes: list[str] = []
-    with contextlib.suppress(cluster.ConfigError):  # A damaged cluster can be deleted too.
+    # kind leaves an emptied kubeconfig. `argosy down` would delete it, and reports any problem with either file.
+    with contextlib.suppress(cluster.ConfigError, kubeconfig.KubeconfigError):
         nodes = _list_nodes(given.name)
-    # kind leaves an emptied kubeconfig. `argosy down` would delete it, and reports any problem with the file.
-    with contextlib.suppress(kubeconfig.KubeconfigError):
-        user_kubeconfigs.remove_cluster_context(os.environ, given.name, keep_files=True)
+        if cleanup.classify(layout := Layout(given.name)) is Contents.CLUSTER:
+            user_kubeconfigs.remove_cluster_context(os.environ, layout, keep_files=True)
     _run_argosy(given, "down", f"--name={given.name}", capture=True)
     if nodes:
         _log(given, f"Deleted nodes: {_format_list(nodes)}")
@@ -185,9 +189,10 @@ def _get_kubeconfig(given: Namespace) -> None:
 
 def _export_kubeconfig(given: Namespace) -> None:
     config = _build_kubeconfig(given)
-    # Argosy's own context is how `argosy down` tells this cluster's kind context from that of a real kind cluster.
-    user_kubeconfigs.add_cluster_context(os.environ, Layout(given.name), config["clusters"][0]["cluster"]["server"])
-    user_kubeconfigs.merge(os.environ, config)
+    layout = Layout(given.name)
+    notes = user_kubeconfigs.add_cluster_context(os.environ, layout, config["clusters"][0]["cluster"]["server"])
+    notes += user_kubeconfigs.merge(os.environ, config, user_kubeconfigs.identify(layout))
+    sys.stderr.writelines(f"{note}\n" for note in notes)
     if getattr(given, "adopt", False):
         _marker(given.name).touch()
         _connect_containers(given.name)

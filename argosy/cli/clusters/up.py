@@ -332,6 +332,7 @@ def _new_cluster(
     from argosy.cli.cluster_config import new_cluster
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.machine import preflight
+    from argosy.deploy.network import network
     from argosy.deploy.rootless import limits
     from argosy.deploy.spec import external_etcd
 
@@ -347,6 +348,7 @@ def _new_cluster(
     preflight.check_mounts(config)
     external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=uplink)
     cleanup.remove_leftovers(layout, progress.step)
+    network.check_names_are_free(layout, config)
     return config
 
 

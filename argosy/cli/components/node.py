@@ -109,17 +109,22 @@ def remove(
     from argosy.cli.options import parse_duration_flag
     from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.nodes import disks
 
     layout, progress, timeout_s = enter_cluster(name), Progress(), parse_duration_flag(timeout, "--timeout")
     config = launch.require_config(layout)
     if not config.has_control_plane:
-        raise ValueError(f"run `argosy down{cluster_name_flag(name)}` to make this machine leave the cluster")
+        raise ValueError(
+            f"run `argosy down{cluster_name_flag(name)}` to leave the cluster, which deletes this node's volumes"
+        )
     unfinished.check_not_interrupted(layout, (*unfinished.NODE_STATE_COMMANDS, "node remove"))
     is_begun = any(record.subject == node for record in unfinished.list_unfinished(layout))
     own = next((item for item in config.nodes if item.name == node), None)
     if config.is_on_lan and not is_begun:
         config.get_node(node)
     transitions.check_running(layout)
+    if config.is_on_lan:
+        disks.check_deletable(layout.node_dir(node), disks.node_data_dir(layout, node))
     # The lock is not held throughout: a drain can take minutes, and the supervisor needs it to forget the node.
     with unfinished.ChangeTracker(layout) as change:
         change.begin("node remove", node, flags=["--force"] if force else ["--timeout", timeout])

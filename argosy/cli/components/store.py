@@ -84,7 +84,8 @@ def keep(
         )
     for address in outcome.removed_machines:
         print(
-            f"{address} is no longer a control plane. Run `argosy down{cluster_name_flag(name)}` on it, then rejoin."
+            f"{address} is no longer a control plane. Run `argosy down{cluster_name_flag(name)}` on it, which "
+            "deletes its copy of the data, then rejoin."
         )
     if unfinished.list_unfinished(layout, unfinished.START_COMMANDS):
         print(f"Run `argosy start{cluster_name_flag(name)}` to finish starting the cluster.")

@@ -154,7 +154,8 @@ def export_kubeconfig(
         server = f"https://{join_host_port(first.ip, first.port)}"
     source = context.get_parameter_source("file")
     if merge or (file and source is not None and source.name == "COMMANDLINE"):
-        user_kubeconfigs.add_cluster_context(os.environ, layout, server)
+        for note in user_kubeconfigs.add_cluster_context(os.environ, layout, server):
+            print(note)
         print(f"kubectl's context is {files.context_name(name)!r}{f' in {file}' if file else ''}.")
     else:
         print(yaml_io.dump(files.build_admin_kubeconfig(name, server, layout), sort_keys=False).decode(), end="")

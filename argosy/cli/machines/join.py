@@ -227,7 +227,7 @@ def _remove_leftovers(layout: Layout, progress: Progress) -> None:
     start_it = "" if launch.is_running(layout) else f" run `argosy up{which}` to start it;"
     raise ValueError(
         f"this machine has already joined, as node {existing.nodes[0].name};{start_it} run `argosy down{which}` to "
-        "leave"
+        "leave, which deletes its volumes"
     )
 
 

@@ -252,7 +252,7 @@ def _check_same(existing: ClusterConfig, options: ServerOptions) -> None:
     if not existing.has_control_plane:
         raise ValueError(
             f"this machine is already node {existing.nodes[0].name} of cluster {existing.name!r}; use another "
-            f"--name to create a new cluster, or run `argosy down{its_flag}` to leave that one"
+            f"--name to create a new cluster, or run `argosy down{its_flag}` to delete that one with all its data"
         )
     flag_values.reject_conflicting_flags(existing, cidrs.compare_ip_family(existing, options.ip_family))
     others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]

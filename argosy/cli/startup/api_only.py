@@ -82,7 +82,9 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
                 config = audit.install_policy(new.audit_policy, layout, config)
                 config = launch.reserve_port(config, layout, new.port, default_port)
             starting.prepare(config)
-            user_kubeconfigs.add_cluster_context(os.environ, layout, f"https://127.0.0.1:{config.port}")
+            notes = user_kubeconfigs.add_cluster_context(os.environ, layout, f"https://127.0.0.1:{config.port}")
+        for note in notes:
+            print(note)
         with progress.step("the API server is ready", to="start the API server"):
             starting.start_and_wait()
         if config.hollow_nodes:
@@ -90,7 +92,7 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
                 _await_ready(layout, config)
     except BaseException:
         starting.cancel()
-        if not os.path.exists(layout.config_file):
+        if new is not None and not os.path.exists(layout.config_file):
             cleanup.remove_cluster(layout)
         raise
     context, which = kubeconfig.context_name(layout.name), well_known.cluster_name_flag(layout.name)

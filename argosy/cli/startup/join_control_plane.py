@@ -32,6 +32,7 @@ from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.host import real_host
 from argosy.wire.http import StreamHttpClient
 
@@ -62,7 +63,8 @@ def join(layout: Layout, options: JoinOptions, progress: Progress) -> None:
             its_flag = cluster_name_flag(layout.name)
             raise ValueError(
                 f"this machine already has a cluster {layout.name!r}: run `argosy start{its_flag}` to start it or "
-                f"`argosy down{its_flag}` to remove it, or use another --name to run a second control plane"
+                f"`argosy down{its_flag}` to delete it with all its data, or use another --name to run a second "
+                "control plane"
             )
         change.begin("server")
         _start(layout, config, progress)
@@ -86,6 +88,7 @@ def _new_plane(layout: Layout, options: JoinOptions, progress: Progress) -> Clus
     ):
         bundle = asyncio.run(bootstrap.fetch_control_plane_bundle(StreamHttpClient(), options.server, options.token))
     try:
+        create_state_dir(layout)
         return _configuration(layout, bundle, addresses, options)
     except BaseException:
         cleanup.remove_cluster(layout)
@@ -131,6 +134,7 @@ def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
         # A voting member that cannot leave keeps running, because the others may need it for quorum.
         with contextlib.suppress(UserError, OSError):
             control_planes.leave_cluster(layout, launch.require_config(layout))
+            with contextlib.suppress(UserError, OSError):
+                user_kubeconfigs.remove_cluster_context(os.environ, layout)
             launch.delete_cluster(layout)
-            user_kubeconfigs.remove_cluster_context(os.environ, layout.name)
         raise

@@ -52,6 +52,7 @@ def start_processes(
     from argosy.deploy.spec import cluster, external_etcd
 
     running = not upgrade.kill_legacy_supervisor(layout) and launch.is_running(layout)
+    notes = []
     with progress.step("certificates and configuration", to="write the cluster's files"):
         launch.write_cluster_files(config, layout)
         if not running and not cleanup.recorded_child_pids(layout):
@@ -59,7 +60,9 @@ def start_processes(
         if files is not None:
             external_etcd.install_tls_files(layout, files)
         if config.has_control_plane:
-            user_kubeconfigs.add_cluster_context(os.environ, layout, api_url(config))
+            notes = user_kubeconfigs.add_cluster_context(os.environ, layout, api_url(config))
+    for note in notes:
+        print(note)
     if not running:
         published_ports.check_ports_before_start(layout, config)
         with progress.step(f"{_describe_components(config)} start", to="start the components"):

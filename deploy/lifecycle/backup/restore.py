@@ -7,9 +7,8 @@ higher revision, which forces clients that watched the original to relist.
 from __future__ import annotations
 
 import os
-import shutil
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from typing import Final
 
@@ -24,7 +23,7 @@ from argosy.deploy.lifecycle.store import etcd_move
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import host_addresses, machine_network
-from argosy.deploy.network.network import build_topology
+from argosy.deploy.network.network import build_topology, check_names_are_free
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.nodes import disks
 from argosy.deploy.rootless import limits, namespaces
@@ -35,7 +34,7 @@ from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.restore_marker import RestoreMarker
 from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.deploy.spec.topology import LOOPBACK
-from argosy.files import atomic_file, open_files
+from argosy.files import atomic_file, mounts, open_files
 from argosy.host import real_host
 from argosy.objects import times
 from argosy.objects.load_balancer import LEASE_NAMESPACE
@@ -54,8 +53,9 @@ def open_backup(path: str, layout: Layout) -> Iterator[BackupReader]:
     finish. May also raise OSError.
     """
     marker = restore_marker.read_marker(layout)
-    down = f"run `argosy down{cluster_name_flag(layout.name)}` to remove it"
+    down = f"run `argosy down{cluster_name_flag(layout.name)}` to delete it with all its data"
     exists = BackupError(f"cluster {layout.name!r} already exists: choose another --name, or {down}")
+    cleanup.check_config_not_lost(layout)
     if marker is None and (os.path.exists(layout.config_file) or launch.is_running(layout)):
         raise exists
     with closing(BackupReader(path)) as reader:
@@ -85,16 +85,19 @@ def restore_files(
         namespaces.enter(layout)
         limits.check_config(saved)
     marker = RestoreMarker(os.path.abspath(backup.path), backup.digest)
+    is_resumed = earlier is not None and bool(earlier.digest)
+    if not is_resumed:
+        cleanup.remove_leftovers(layout, lambda _: nullcontext())
+        check_names_are_free(layout, saved)
     try:
-        if earlier is not None:
-            _remove_partial_files(layout)
-        elif cleanup.has_any_remains(layout):
-            cleanup.remove_cluster(layout)  # the leftovers of a cluster that has no configuration any more
+        if is_resumed:
+            # The marker stays, so that no command starts the incomplete cluster.
+            cleanup.remove_state_files(layout, keep=restore_marker.marker_path(layout))
         create_state_dir(layout)
         with restore_marker.hold_restore_lock(layout):
             restore_marker.write_marker(layout, marker)
             config = _write_files(backup, layout, saved, etcd_servers)
-            for directory in (layout.state_dir, *cleanup.mounts_below((layout.state_dir,))):
+            for directory in (layout.state_dir, *mounts.mounts_below(layout.state_dir)):
                 open_files.sync_file_system(directory)
             restore_marker.write_marker(layout, replace(marker, has_all_files=True))
         return config
@@ -108,20 +111,6 @@ def restore_files(
 def mark_restore_finished(layout: Layout) -> None:
     """Record that the restored cluster has started. Raises OSError."""
     atomic_file.remove(restore_marker.marker_path(layout))
-
-
-def _remove_partial_files(layout: Layout) -> None:
-    """Remove the files that an interrupted restore wrote.
-
-    The marker file that says the restore is unfinished stays, so that no command starts the incomplete cluster.
-    """
-    for mounted in cleanup.mounts_below((layout.state_dir,)):
-        disks.delete_disk(mounted)
-    for entry in list(os.scandir(layout.state_dir)):
-        if entry.is_dir(follow_symlinks=False):
-            shutil.rmtree(entry.path)
-        elif entry.path != restore_marker.marker_path(layout):
-            os.unlink(entry.path)
 
 
 def _write_files(backup: BackupReader, layout: Layout, saved: ClusterConfig, etcd_servers: str) -> ClusterConfig:

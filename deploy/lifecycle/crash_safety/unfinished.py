@@ -19,7 +19,7 @@ from urllib.parse import quote
 from argosy.base.errors import UserError
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import children
-from argosy.deploy.spec import restore_marker
+from argosy.deploy.spec import ownership, restore_marker
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.files import atomic_file
@@ -87,8 +87,7 @@ class ChangeTracker:
             if not os.path.exists(self._layout.config_file):
                 with contextlib.suppress(OSError):
                     os.unlink(path)
-                    os.rmdir(self._layout.state_dir)
-                    os.rmdir(os.path.dirname(self._layout.state_dir))
+                    ownership.release_if_unused(self._layout)
             elif error is None:
                 atomic_file.remove(path)
             else:

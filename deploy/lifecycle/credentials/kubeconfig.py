@@ -11,19 +11,24 @@ import contextlib
 import errno
 import os
 import stat
-from collections.abc import Iterator
-from typing import Any, Final
+from collections.abc import Iterator, Sequence
+from typing import Final
 
 from argosy import yaml_io
 from argosy.base.errors import UserError
 from argosy.base.well_known import context_name as context_name
+from argosy.deploy.lifecycle.credentials import foreign_entries
+from argosy.deploy.lifecycle.credentials.foreign_entries import (
+    CLIENT_KEY_FIELD,
+    NAMED_SECTIONS,
+    Identity,
+    list_section,
+)
+from argosy.deploy.lifecycle.credentials.foreign_entries import KubeconfigData as KubeconfigData
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
 
-KubeconfigData = dict[str, Any]
-CLIENT_KEY_FIELD: Final = "client-key-data"
-NAMED_SECTIONS: Final = ("clusters", "users", "contexts")
 LOCK_TIMEOUT_S: Final = 5.0
 """How long to wait for another writer's lock."""
 _CANNOT_REPLACE: Final = (errno.EBUSY, errno.EPERM, errno.EACCES)
@@ -58,15 +63,29 @@ def build_admin_kubeconfig(cluster: str, server: str, layout: Layout, name: str 
     }
 
 
-def merge(file: str, added: KubeconfigData) -> None:
-    """Merge `added` into `file`, replacing entries of the same name, and make its context current."""
+def merge(file: str, added: KubeconfigData, own: Identity | None = None, others: Sequence[str] = ()) -> str:
+    """Merge a cluster's entries into `file`, and make its context current.
+
+    Entries of the same name that are not `own` are kept under a new name, which is returned. That includes those in
+    `others`, the other files that kubectl reads, which the added ones would hide.
+    """
+    name = added["current-context"]
     with _lock(file):
-        existing = _read(file)
+        existing, kept_as = _read(file), ""
+        rest = {path: config for path in others if path != file and (config := _read_if_possible(path))}
+        renaming = foreign_entries.plan_renaming([existing, *rest.values()], name, own or Identity.of(added))
+        if renaming is not None:
+            for path in [path for path, config in rest.items() if renaming.apply(config)]:
+                with _lock(path):
+                    renaming.apply(config := _read(path))
+                    _write(path, config)
+            renaming.apply(existing)
+            kept_as = renaming.new_name
         for key in NAMED_SECTIONS:
-            names = [item["name"] for item in added[key]]
-            existing[key] = [item for item in _items(existing, key) if item.get("name") not in names] + added[key]
-        existing["current-context"] = added["current-context"]
+            existing[key] = [item for item in list_section(existing, key) if item.get("name") != name] + added[key]
+        existing["current-context"] = name
         _write(file, existing)
+    return kept_as
 
 
 def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
@@ -79,7 +98,7 @@ def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
     (mine,) = renewed["users"]
     with _lock(file):
         existing = _read(file)
-        for item in _items(existing, "users"):
+        for item in list_section(existing, "users"):
             user = item.get("user") or {}
             is_mine = (
                 item.get("name") == mine["name"] and user.get(CLIENT_KEY_FIELD) == mine["user"][CLIENT_KEY_FIELD]
@@ -89,8 +108,8 @@ def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
                 _write(file, existing)
 
 
-def remove_cluster_entries(file: str, cluster: str, *, keep_file: bool = False) -> bool:
-    """Remove a cluster's entries and return whether there were any.
+def remove_cluster_entries(file: str, cluster: str, own: Identity, *, keep_file: bool = False) -> bool:
+    """Remove the entries that have a cluster's names and are `own`, and return whether there were any.
 
     An emptied file is deleted, unless it is a symlink or `keep_file` is set.
     """
@@ -98,14 +117,18 @@ def remove_cluster_entries(file: str, cluster: str, *, keep_file: bool = False) 
         return False
     with _lock(file):
         existing = _read(file)
-        names = _entry_names(existing, cluster)
-        if not any(item.get("name") in names for key in NAMED_SECTIONS for item in _items(existing, key)):
+        names = (context_name(cluster), kind_context_name(cluster))
+        found = [entry for name in names for entry in foreign_entries.list_own(existing, name, own)]
+        if not found:
             return False
+        current = existing.get("current-context")
+        had_current = any(item.get("name") == current for item in list_section(existing, "contexts"))
         for key in NAMED_SECTIONS:
-            existing[key] = [item for item in _items(existing, key) if item.get("name") not in names]
-        if existing.get("current-context") in names:
+            existing[key] = [item for item in list_section(existing, key) if item not in found]
+        if had_current and all(item.get("name") != current for item in existing["contexts"]):
             existing["current-context"] = ""
-        if keep_file or os.path.islink(file) or any(existing[key] for key in NAMED_SECTIONS):
+        has_more = any(value for key, value in existing.items() if key not in ("apiVersion", "kind"))
+        if keep_file or os.path.islink(file) or has_more:
             _write(file, existing)
         else:
             try:
@@ -119,23 +142,10 @@ def remove_cluster_entries(file: str, cluster: str, *, keep_file: bool = False) 
     return True
 
 
-def _entry_names(config: KubeconfigData, cluster: str) -> list[str]:
-    """Return the names under which an Argosy cluster appears in the kubeconfig `config`.
-
-    The alias `kind-NAME` is included only if it has the same CA as the cluster's own entry. Otherwise it may belong
-    to a real kind cluster.
-    """
-    own, alias = context_name(cluster), kind_context_name(cluster)
-    authorities = {
-        str(item.get("name")): item["cluster"].get("certificate-authority-data")
-        for item in _items(config, "clusters")
-        if isinstance(item.get("cluster"), dict)
-    }
-    return [own, alias] if authorities.get(own) and authorities[own] == authorities.get(alias) else [own]
-
-
-def _items(config: KubeconfigData, key: str) -> list[dict[str, Any]]:
-    return [item for item in config.get(key) or [] if isinstance(item, dict)]
+def _read_if_possible(file: str) -> KubeconfigData | None:
+    with contextlib.suppress(KubeconfigError):
+        return _read(file) if os.path.isfile(file) and os.access(file, os.W_OK) else None
+    return None
 
 
 def _read(file: str) -> KubeconfigData:

@@ -5,24 +5,33 @@ The user's file is written by a process running as that user, so they own it and
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import pwd
 import re
 import shutil
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Final
 
 from argosy import logs
 from argosy.base import well_known
 from argosy.base.errors import describe_error
+from argosy.base.ip_families import join_host_port
 from argosy.deploy.lifecycle.credentials import kubeconfig
+from argosy.deploy.lifecycle.credentials.foreign_entries import Identity
 from argosy.deploy.lifecycle.credentials.kubeconfig import KubeconfigError
 from argosy.deploy.linux.files import write_private
+from argosy.deploy.network.network import build_topology
+from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.topology import LOOPBACK
 
 MAX_REMEMBERED_LOCATIONS: Final = 16
 """How many of the most recent kubeconfig locations are remembered for renewal."""
+SERVER_KEY: Final = "server"
+"""The key of a remembered location that holds the URL which was written there."""
 
 log = logs.get("deploy.user_kubeconfigs")
 
@@ -43,26 +52,59 @@ def get_sudo_user(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
         return None
 
 
-def merge(environment: Mapping[str, str], added: kubeconfig.KubeconfigData) -> None:
-    """Merge `added` into the kubeconfigs of root and the sudo user. Raises KubeconfigError."""
-    _for_each(environment, lambda one: kubeconfig.merge(well_known.kubeconfig_write_path(one), added))
+def merge(environment: Mapping[str, str], added: kubeconfig.KubeconfigData, own: Identity | None = None) -> list[str]:
+    """Merge `added` into the kubeconfigs of root and the sudo user. Raises KubeconfigError.
+
+    Return a note for the user about each kubeconfig in which entries that are not `own` were renamed.
+    """
+
+    def change(one: Mapping[str, str]) -> str:
+        file = well_known.kubeconfig_write_path(one)
+        kept_as = kubeconfig.merge(file, added, own, well_known.kubeconfig_paths(one))
+        return kept_as and (
+            f"Note: the entry {added['current-context']!r} in the kubeconfig {one.get('KUBECONFIG') or file} was not "
+            f"this cluster's; it is kept as {kept_as!r}."
+        )
+
+    return _for_each(environment, change)
 
 
-def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: str) -> None:
+def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: str) -> list[str]:
     """Add a cluster's context to the kubeconfig of the current user, and to that of the user who ran sudo.
 
-    Their locations are saved, so that renewed certificates can be written there later. Raises KubeconfigError or
-    OSError.
+    Their locations are saved, so that renewed certificates can be written there later. Return the notes of `merge`.
+    Raises KubeconfigError or OSError.
     """
-    merge(environment, kubeconfig.build_admin_kubeconfig(layout.name, server, layout))
-    clear_discovery_cache(environment, server)
     here = {
         name: environment[name] for name in ("HOME", "SUDO_UID", well_known.KUBECONFIG_ENV_VAR) if name in environment
     }
     if environment.get("KUBECONFIG"):
         here["KUBECONFIG"] = well_known.kubeconfig_write_path(environment)
+    here[SERVER_KEY] = server
     found = [item for item in _known(layout) if item != here][1 - MAX_REMEMBERED_LOCATIONS :]
     write_private(layout.kubeconfigs_file, json.dumps([*found, here], indent=1))
+    notes = merge(environment, kubeconfig.build_admin_kubeconfig(layout.name, server, layout), identify(layout))
+    clear_discovery_cache(environment, server)
+    return notes
+
+
+def identify(layout: Layout) -> Identity | None:
+    """Return what shows a kubeconfig's entries to be this cluster's, or None if it has no credentials here."""
+    try:
+        found = Identity.of(kubeconfig.build_admin_kubeconfig(layout.name, "", layout))
+    except OSError:
+        return None
+    servers = {item[SERVER_KEY] for item in _known(layout) if SERVER_KEY in item}
+    # Earlier releases did not save the URL, and neither does `argosy export kubeconfig` when it prints.
+    with contextlib.suppress(cluster.ConfigError):
+        if (config := cluster.load_config(layout)) is not None:
+            hosts = (LOOPBACK, config.listen_address, config.address)
+            addresses = [config.api_address, *(join_host_port(host, config.port) for host in hosts)]
+            if not config.api_only:
+                planes = build_topology(layout, config).control_planes
+                addresses += [join_host_port(plane.ip, plane.port) for plane in planes]
+            servers.update(f"https://{address}" for address in addresses)
+    return replace(found, servers=frozenset(servers))
 
 
 def clear_discovery_cache(environment: Mapping[str, str], server: str) -> None:
@@ -107,17 +149,24 @@ def _known(layout: Layout) -> list[dict[str, str]]:
     return found
 
 
-def remove_cluster_context(environment: Mapping[str, str], cluster: str, *, keep_files: bool = False) -> None:
-    """Remove a cluster from all kubeconfigs of root and the sudo user. Raises KubeconfigError."""
+def remove_cluster_context(environment: Mapping[str, str], layout: Layout, *, keep_files: bool = False) -> None:
+    """Remove a cluster from all kubeconfigs of root and the sudo user. Raises KubeconfigError.
+
+    Call this before deleting the cluster's files, which show which entries are its own.
+    """
+    if (own := identify(layout)) is None:
+        return
 
     def change(one: Mapping[str, str]) -> None:
         for file in well_known.kubeconfig_paths(one):
-            kubeconfig.remove_cluster_entries(file, cluster, keep_file=keep_files)
+            kubeconfig.remove_cluster_entries(file, layout.name, own, keep_file=keep_files)
 
     _for_each(environment, change)
 
 
-def _for_each(environment: Mapping[str, str], change: Callable[[Mapping[str, str]], None]) -> None:
+def _for_each(environment: Mapping[str, str], change: Callable[[Mapping[str, str]], str | None]) -> list[str]:
+    """Call `change` with the environment of root and of the sudo user, and return the texts that it returns."""
+    results = []
     user = get_sudo_user(environment)
     theirs = {"HOME": user.pw_dir} if user is not None else {}
     if named := environment.get(well_known.KUBECONFIG_ENV_VAR):
@@ -125,13 +174,14 @@ def _for_each(environment: Mapping[str, str], change: Callable[[Mapping[str, str
     if user is None or well_known.kubeconfig_paths(environment) != well_known.kubeconfig_paths(
         theirs
     ):  # `sudo -E` may keep their HOME
-        change(environment)
+        results.append(change(environment))
     if user is not None:
-        _run_as_user(user, lambda: change(theirs))
+        results.append(_run_as_user(user, lambda: change(theirs)))
+    return [text for text in results if text]
 
 
-def _run_as_user(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
-    """Run `work` in a forked process as `user`. Raises KubeconfigError if it fails."""
+def _run_as_user(user: pwd.struct_passwd, work: Callable[[], str | None]) -> str:
+    """Run `work` in a forked process as `user`, and return its text. Raises KubeconfigError if it fails."""
     reader, writer = os.pipe()
     pid = os.fork()
     if pid == 0:
@@ -140,7 +190,7 @@ def _run_as_user(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
             os.setgroups([])
             os.setgid(user.pw_gid)
             os.setuid(user.pw_uid)
-            work()
+            os.write(writer, (work() or "").encode(errors="replace")[:4096])
             code = 0
         except Exception as error:
             os.write(writer, describe_error(error).encode()[:4096])
@@ -148,6 +198,7 @@ def _run_as_user(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
             os._exit(code)
     os.close(writer)
     with open(reader, encoding="utf-8", errors="replace") as file:
-        problem = file.read()
+        text = file.read()
     if os.waitpid(pid, 0)[1]:
-        raise KubeconfigError(f"the kubeconfig of {user.pw_name}: {problem}")
+        raise KubeconfigError(f"the kubeconfig of {user.pw_name}: {text}")
+    return text

@@ -218,12 +218,12 @@ def remove_dead_plane(layout: Layout, config: ClusterConfig, named: str) -> Cont
     if gone.address == config.address:
         raise ConfigError(
             f"{named} is this machine's member: run `argosy down{cluster_name_flag(config.name)}` to leave the "
-            "cluster"
+            "cluster, which deletes this machine's copy of the data"
         )
     if not gone.is_joining and netns.is_port_open("", gone.address, ETCD_CLIENT_PORT):
         raise ConfigError(
             f"{named} is running: run `argosy down{cluster_name_flag(config.name)}` on {gone.address} to make that "
-            "machine leave"
+            "machine leave, which deletes its copy of the data"
         )
     _remove(layout, config, planes, gone.peer_url)
     return gone

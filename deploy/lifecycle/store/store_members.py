@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import shutil
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
@@ -137,6 +136,7 @@ def remove_member(layout: Layout, name: str) -> None:
     """Remove a member, its process and its data. Raises ConfigError, EtcdMembershipError, ControlError."""
     config = launch.require_config(layout)
     old = check_removable(config, name)
+    disks.check_deletable(layout.etcd_data_dir(name), layout.etcd_data_dir(name))
     others = [item for item in config.etcd_members if item != old]
     if old.serves:
         config = config.with_etcd_members((*others, replace(old, serves=False, leaving=True)))
@@ -151,8 +151,7 @@ def remove_member(layout: Layout, name: str) -> None:
 
 def _delete_data(layout: Layout, name: str) -> None:
     folder = disks.etcd_data_dir(layout, name)
-    disks.delete_disk(folder)
-    shutil.rmtree(folder, ignore_errors=True)
+    disks.delete_directory(folder, folder)
 
 
 def replace_member(layout: Layout, name: str) -> None:

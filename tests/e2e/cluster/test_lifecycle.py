@@ -236,12 +236,13 @@ def test_up_succeeds_over_leftover_namespaces_and_cgroups(kept: Cluster) -> None
     assert_cluster_works(kept)
 
 
-def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
+def test_lost_records_keep_the_data_and_do_not_hide_the_processes(kept: Cluster) -> None:
     network = host.snapshot_network()
     kill_everything(kept)
-    run(["mount", "-t", "tmpfs", "tmpfs", str(kept.state / "nodes")])
-    (kept.state / "cluster.json").unlink()
-    start_and_write_marker(kept)
+    (kept.state / "cluster.json").rename(kept.state / "aside")
+    assert "cluster.json is missing; the cluster's data is kept" in kept.argosy("up", check=False)
+    (kept.state / "aside").rename(kept.state / "cluster.json")
+    kept.argosy("up")
     assert_cluster_works(kept)
     # Remove the cluster's state while its processes are still running.
     shutil.rmtree(kept.state, ignore_errors=True)  # a restarting etcd may recreate its directory
@@ -250,10 +251,35 @@ def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
     assert run_dir.is_dir()
     # The supervisor writes there whenever it restarts a process, as it now does with etcd.
     kept.eventually(lambda: host.try_to_remove(run_dir), what="the run directory is removed")
-    kept.argosy("down")
-    assert_cluster_removed(kept)
+    kept.argosy("down", "--force")
+    shutil.rmtree(kept.state, ignore_errors=True)  # What was recreated there has no record, and so is kept.
+    shutil.rmtree(run_dir, ignore_errors=True)
+    assert host.find_leftovers(kept.name) == []
     assert host.snapshot_network() == network
-    assert yaml.safe_load(kept.kubeconfig.read_text()) == {**MINE, "current-context": ""}
+    assert f"argosy-{kept.name}" in contexts(kept), "without the CA, nothing shows whose entry it is"
+    kept.kubeconfig.write_text(yaml.safe_dump(MINE))
+
+
+def test_a_linked_data_disk_holds_a_cluster_and_its_restored_copy(one: Cluster, tmp_path: Path) -> None:
+    disk, backup = tmp_path / "my dätä", str(tmp_path / "backup")
+    disk.mkdir()
+    run(["mount", "-t", "tmpfs", "disk", str(disk)])
+    try:
+        (disk / "lost+found").mkdir()
+        one.state.parent.mkdir(exist_ok=True)
+        one.state.symlink_to(disk)
+        start_and_write_marker(one)
+        one.argosy("backup", backup)
+        one.argosy("down")
+        assert os.listdir(disk) == ["lost+found"]
+        one.argosy("restore", backup)
+        assert (disk / "cluster.json").exists()
+        assert_cluster_works(one)
+    finally:
+        one.argosy("down", "--force")
+        one.state.unlink()
+        run(["umount", str(disk)])
+    assert_cluster_removed(one)
 
 
 # ---- what cannot start

@@ -21,6 +21,7 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
+from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.host import RealRng
 from tests.processes import register_process
 from tests.programs import require_root
@@ -32,7 +33,7 @@ def layout() -> Iterator[Layout]:
     """Yield a layout with a unique cluster name, and remove everything of it after the test. Needs root."""
     require_root()
     found = Layout("unit-" + RealRng().token(3).hex())
-    os.makedirs(found.state_dir, mode=0o700)
+    create_state_dir(found)
     os.makedirs(found.run_dir, mode=0o700)
     try:
         # These LANs have the default CIDR without reserving it. A route on the host would take it from a cluster.
@@ -40,6 +41,8 @@ def layout() -> Iterator[Layout]:
             yield found
     finally:
         cleanup.remove_cluster(found)
+        by_hand = [name for name in netns.list_namespaces() if name.startswith(found.netns_prefix)]
+        netns.run_ip_batch([f"netns del {name}" for name in by_hand])
         shutil.rmtree(found.log_dir, ignore_errors=True)
 
 

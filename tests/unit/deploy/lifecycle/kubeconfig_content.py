@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+from typing import Any
 
-def build_kubeconfig(name: str) -> dict[str, object]:
+from argosy.deploy.lifecycle.credentials.foreign_entries import Identity
+
+
+def build_kubeconfig(name: str, *, ca: str = "ca", key: str = "key", server: str = "https://here") -> dict[str, Any]:
     """Build a kubeconfig with one context, cluster and user, all called `name`."""
     return {
-        "clusters": [{"name": name, "cluster": {"server": f"https://{name}"}}],
-        "users": [{"name": name, "user": {"token": name}}],
+        "clusters": [{"name": name, "cluster": {"server": server, "certificate-authority-data": ca}}],
+        "users": [{"name": name, "user": {"client-key-data": key}}],
         "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
         "current-context": name,
     }
+
+
+OWN = Identity.of(build_kubeconfig("any"))

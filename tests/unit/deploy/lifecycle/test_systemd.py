@@ -80,3 +80,18 @@ def test_a_command_that_fails_still_hands_its_supervisor_to_the_unit(
     with pytest.raises(launch.LaunchError), launch.lock_cluster(layout):
         raise launch.LaunchError("not ready")
     assert asked.read_text() == f"start {systemd.unit_name(layout)}\n"
+
+
+@pytest.mark.parametrize("text", ["[Service]\nExecStart=/usr/bin/mine\n", "Description=Argosy: cluster other\n", ""])
+def test_a_unit_that_argosy_did_not_write_is_left_alone(asked: Path, text: str) -> None:
+    unit = Path(systemd.unit_path(LAYOUT))
+    unit.write_text(text)
+    for change in (lambda: systemd.install_unit(LAYOUT, "/k"), lambda: systemd.remove_unit(LAYOUT)):
+        with pytest.raises(SystemdError, match="was not written by Argosy"):
+            change()
+    assert unit.read_text() == text and not asked.exists()
+
+
+def test_the_unit_of_the_first_releases_is_recognized(asked: Path) -> None:
+    Path(systemd.unit_path(LAYOUT)).write_text("Description=Argosy: what of cluster unit-test is on this machine\n")
+    assert systemd.remove_unit(LAYOUT)

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 import socket
 
+import pytest
+
 from argosy.deploy.linux import netns
+from argosy.deploy.network import machine_link
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.spec.layout import LAN_GATEWAY_IP, UPLINK_DEVICE, Layout, node_ip
 from argosy.deploy.spec.topology import NetworkMember
@@ -63,3 +68,34 @@ def test_members_reach_each_other_and_the_uplink_hides_them(layout: Layout) -> N
             thread.join()
     lan.remove()
     assert not lan.namespace_paths()
+
+
+@pytest.mark.parametrize("member", ["lan", "node-1"])
+def test_a_namespace_that_only_has_the_name_is_neither_used_nor_deleted(layout: Layout, member: str) -> None:
+    netns.add_namespaces([layout.netns_name(member)])
+    inode, lan = os.stat(layout.netns_path(member)).st_ino, Lan(layout)
+    with pytest.raises(netns.CommandError, match="Argosy did not make it"):
+        lan.ensure_members([NetworkMember("node-1", node_ip(1))])
+    assert layout.netns_path(member) not in lan.namespace_paths()
+    lan.remove()
+    assert os.stat(layout.netns_path(member)).st_ino == inode
+
+
+def test_namespaces_are_found_by_their_own_cluster_only_even_without_markers(layout: Layout) -> None:
+    other = Layout(f"{layout.name}-node-x")
+    Lan(other).ensure_members([])
+    shutil.rmtree(other.run_dir)
+    Lan(layout).remove()
+    assert Lan(other).namespace_paths() == [other.netns_path("lan")]
+    Lan(other).remove()
+    assert not os.path.exists(other.netns_path("lan"))
+
+
+def test_a_device_that_only_has_the_name_is_not_deleted(layout: Layout) -> None:
+    netns.add_namespaces([layout.netns_name("host")])
+    with netns.enter_namespace(layout.netns_path("host")):
+        netns.run_ip_batch([f"link add {machine_link.host_device_name(layout)} type bridge"])
+        Lan(layout).ensure_members([])
+        Lan(layout).remove()
+        with pytest.raises(netns.CommandError, match="Argosy did not make it"):
+            machine_link.check_name_is_free(layout)

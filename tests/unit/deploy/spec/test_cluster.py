@@ -11,8 +11,10 @@ def test_every_machine_gets_a_valid_node_name_of_its_own() -> None:
 
 
 def test_other_directories_are_not_clusters(tmp_path, monkeypatch) -> None:
-    for name in ("lost+found", ".snapshots", "web"):
+    for name in ("lost+found", ".snapshots", "web", "empty-disk", "photos"):
         (tmp_path / name).mkdir()
+    for path in ("web/cluster.json", "empty-disk/lost+found", "photos/cat.jpg"):
+        (tmp_path / path).touch()
     monkeypatch.setattr(cluster, "STATE_ROOT", str(tmp_path))
     monkeypatch.setattr(cluster, "RUN_ROOT", str(tmp_path / "absent"))
     assert cluster.list_clusters() == ["web"]

@@ -70,7 +70,6 @@ class NodeGroupHarness:
         monkeypatch.setattr(bring_up, "create_client", lambda *_: SimpleNamespace(close=self._nothing))
         monkeypatch.setattr(bring_up, "delete_node", self._delete)
         monkeypatch.setattr(node_removal.cgroups, "remove_cgroup", self._remove_cgroup)
-        monkeypatch.setattr(node_removal.disks, "delete_disk", lambda *_: None)
         monkeypatch.setattr(node_removal, "RETRY_DELAY_S", 0.01)
 
     async def _nothing(self) -> None:

@@ -13,7 +13,10 @@ from argosy import yaml_io
 from argosy.cli.clusters import kind_program
 from argosy.cli.machines.kind_shim import kind_shim
 from argosy.deploy.config import node_image
-from argosy.deploy.lifecycle.credentials import kubeconfig
+from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
+from argosy.deploy.spec.ownership import Contents
+from tests.unit.deploy.lifecycle.kubeconfig_content import OWN, build_kubeconfig
 
 
 def test_a_real_kind_is_replaced_only_on_request(tmp_path: Path) -> None:
@@ -70,24 +73,25 @@ def test_only_an_emulated_release_needs_no_build(source: str, version: str, tmp_
 
 def test_an_emptied_kubeconfig_stays_as_with_kind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = tmp_path / "config"
-    clusters = [{"name": name, "cluster": {"certificate-authority-data": "ours"}} for name in ("argosy-a", "kind-a")]
-    file.write_bytes(yaml_io.dump({"clusters": clusters}))
+    for name in ("argosy-a", "kind-a"):
+        kubeconfig.merge(str(file), build_kubeconfig(name))
+    monkeypatch.setattr(cleanup, "classify", lambda _layout: Contents.CLUSTER)
+    monkeypatch.setattr(user_kubeconfigs, "identify", lambda _layout: OWN)
     monkeypatch.setenv("KUBECONFIG", str(file))
     monkeypatch.delenv("SUDO_USER", raising=False)
     monkeypatch.setattr(
-        kind_program, "_run_argosy", lambda *_, **__: kubeconfig.remove_cluster_entries(str(file), "a")
+        kind_program, "_run_argosy", lambda *_, **__: kubeconfig.remove_cluster_entries(str(file), "a", OWN)
     )
     assert kind_program.main(["delete", "cluster", "--name=a"]) == 0
     assert yaml_io.load_kubeconfig(file.read_bytes())["clusters"] == []
 
 
-@pytest.mark.parametrize(("authority", "left"), [("ours", ["other"]), ("theirs", ["kind-a", "other"])])
+@pytest.mark.parametrize(("authority", "left"), [("ca", ["other"]), ("theirs", ["kind-a", "other"])])
 def test_a_kind_context_is_removed_only_with_its_own_cluster(tmp_path: Path, authority: str, left: list[str]) -> None:
-    entries = {"argosy-a": "ours", "kind-a": authority, "other": "ours"}
-    clusters = [{"name": name, "cluster": {"certificate-authority-data": data}} for name, data in entries.items()]
     file = tmp_path / "config"
-    file.write_bytes(yaml_io.dump({"clusters": clusters}))
-    kubeconfig.remove_cluster_entries(str(file), "a")
+    for name, ca in {"argosy-a": "ca", "kind-a": authority, "other": "ca"}.items():
+        kubeconfig.merge(str(file), build_kubeconfig(name, ca=ca))
+    kubeconfig.remove_cluster_entries(str(file), "a", OWN)
     assert [item["name"] for item in yaml_io.load_kubeconfig(file.read_bytes())["clusters"]] == left
 
 

@@ -17,7 +17,7 @@ from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 from argosy.wire import pki
-from tests.unit.deploy.lifecycle.kubeconfig_content import build_kubeconfig
+from tests.unit.deploy.lifecycle.kubeconfig_content import OWN, build_kubeconfig
 
 
 def test_names() -> None:
@@ -32,15 +32,15 @@ def test_merge_and_remove_without_an_existing_kubeconfig(tmp_path: Path) -> None
     kubeconfig.merge(file, build_kubeconfig("argosy"))
     assert yaml.safe_load(Path(file).read_text())["current-context"] == "argosy"
     assert stat.S_IMODE(os.stat(file).st_mode) == 0o600
-    assert kubeconfig.remove_cluster_entries(file, "argosy")
+    assert kubeconfig.remove_cluster_entries(file, "argosy", OWN)
     assert list(tmp_path.iterdir()) == [], "neither the file nor a lock nor the folder stays"
-    assert not kubeconfig.remove_cluster_entries(file, "argosy")
+    assert not kubeconfig.remove_cluster_entries(file, "argosy", OWN)
 
 
 def test_users_directory_is_not_removed(tmp_path: Path) -> None:
     file = str(tmp_path / "config")
     kubeconfig.merge(file, build_kubeconfig("argosy"))
-    assert kubeconfig.remove_cluster_entries(file, "argosy")
+    assert kubeconfig.remove_cluster_entries(file, "argosy", OWN)
     assert tmp_path.is_dir() and not list(tmp_path.iterdir())
 
 
@@ -61,7 +61,7 @@ def test_other_kubeconfig_entries_are_preserved(tmp_path: Path) -> None:
     merged = yaml.safe_load(file.read_text())
     assert [item["name"] for item in merged["clusters"]] == ["prod", "argosy"]
     assert merged["current-context"] == "argosy"
-    assert kubeconfig.remove_cluster_entries(str(file), "argosy")
+    assert kubeconfig.remove_cluster_entries(str(file), "argosy", OWN)
     assert yaml.safe_load(file.read_text()) == {**mine, "current-context": ""}
 
 
@@ -81,7 +81,7 @@ def test_a_link_stays_and_is_written_through(tmp_path: Path) -> None:
     for _ in range(2):  # the link dangles at first
         kubeconfig.merge(str(link), build_kubeconfig("argosy"))
         assert link.is_symlink() and yaml.safe_load(kept.read_text())["current-context"] == "argosy"
-        assert kubeconfig.remove_cluster_entries(str(link), "argosy")
+        assert kubeconfig.remove_cluster_entries(str(link), "argosy", OWN)
         assert link.is_symlink() and yaml.safe_load(kept.read_text())["contexts"] == []
 
 
@@ -92,7 +92,7 @@ def test_a_files_owner_and_mode_stay(tmp_path: Path) -> None:
     owner = (65534, 65534) if os.geteuid() == 0 else (os.getuid(), os.getgid())
     os.chown(file, *owner)
     kubeconfig.merge(str(file), build_kubeconfig("argosy"))
-    kubeconfig.remove_cluster_entries(str(file), "argosy")
+    kubeconfig.remove_cluster_entries(str(file), "argosy", OWN)
     found = file.stat()
     assert (found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode)) == (*owner, 0o640)
 
@@ -115,7 +115,7 @@ def test_kubeconfig_that_cannot_be_replaced_is_written_in_place(
     monkeypatch.setattr(os, "unlink", refuse)
     kubeconfig.merge(str(file), build_kubeconfig("argosy"))
     assert yaml.safe_load(file.read_text())["current-context"] == "argosy"
-    assert kubeconfig.remove_cluster_entries(str(file), "argosy")
+    assert kubeconfig.remove_cluster_entries(str(file), "argosy", OWN)
     assert yaml.safe_load(file.read_text())["contexts"] == []
     assert (file.stat().st_ino, list(tmp_path.iterdir())) == (inode, [file])
 

@@ -16,7 +16,12 @@ import yaml
 from argosy.base import well_known
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 from argosy.deploy.spec.layout import Layout
-from tests.unit.deploy.lifecycle.kubeconfig_content import build_kubeconfig
+from tests.unit.deploy.lifecycle.kubeconfig_content import OWN, build_kubeconfig
+
+
+@pytest.fixture(autouse=True)
+def identity(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(user_kubeconfigs, "identify", lambda _layout: OWN)
 
 
 def test_kubeconfig_path_list_is_resolved_as_kubectl_does(tmp_path: Path) -> None:
@@ -27,7 +32,7 @@ def test_kubeconfig_path_list_is_resolved_as_kubectl_does(tmp_path: Path) -> Non
     other.write_text(yaml.safe_dump(build_kubeconfig("argosy")))
     user_kubeconfigs.merge(environment, build_kubeconfig("argosy"))
     assert yaml.safe_load(there.read_text())["current-context"] == "argosy"
-    user_kubeconfigs.remove_cluster_context(environment, "argosy")
+    user_kubeconfigs.remove_cluster_context(environment, Layout("argosy"))
     assert not list(tmp_path.iterdir()), "and it is taken out of all of them"
 
 
@@ -65,7 +70,7 @@ def test_sudo_user_gets_the_context_too(sudoer: pwd.struct_passwd, tmp_path: Pat
         65534,
         0o600,
     )
-    user_kubeconfigs.remove_cluster_context(environment, "argosy")
+    user_kubeconfigs.remove_cluster_context(environment, Layout("argosy"))
     assert [list(folder.iterdir()) for folder in (Path(sudoer.pw_dir), tmp_path)] == [[], []]
 
 
@@ -106,5 +111,12 @@ def test_explicit_kubeconfig_under_sudo_is_the_only_one_and_user_owned(
     user_kubeconfigs.merge(environment, build_kubeconfig("argosy"))
     assert file.stat().st_uid == sudoer.pw_uid
     assert (list(file.parent.iterdir()), list(tmp_path.iterdir())) == ([file], [])
-    user_kubeconfigs.remove_cluster_context(environment, "argosy")
+    user_kubeconfigs.remove_cluster_context(environment, Layout("argosy"))
     assert not file.exists()
+
+
+def test_sudo_user_is_told_about_a_renamed_entry(sudoer: pwd.struct_passwd) -> None:
+    environment = {"HOME": sudoer.pw_dir, "SUDO_UID": "65534"}
+    assert user_kubeconfigs.merge(environment, build_kubeconfig("argosy", ca="remote")) == []
+    (note,) = user_kubeconfigs.merge(environment, build_kubeconfig("argosy"))
+    assert sudoer.pw_dir in note and "kept as 'argosy-previous'" in note

@@ -44,7 +44,7 @@ def written(monkeypatch: pytest.MonkeyPatch) -> FakeClusterState:
         (launch, "write_cluster_files", found.write),
         (launch, "apply_config", found.write),
         (control_socket, "call", lambda *_: {}),
-        (disks, "delete_disk", lambda _folder: None),
+        (disks, "delete_directory", lambda *_: None),
         (shutil, "rmtree", lambda *_, **__: None),
         (store_members, "build_topology", build_lan_topology),
         (store_members, "_call_etcd", found.ask),

@@ -1,0 +1,54 @@
+"""Keeps the logs of a removed cluster until its name is used again, and then deletes them and nothing else."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from argosy.deploy.spec.layout import Layout
+from argosy.files import mounts
+
+REMOVED_MARKER_FILE: Final = "removed"
+"""The marker file in the log directory of a removed cluster."""
+_OWN_FILE: Final = re.compile(r".+\.(log|err)(\.\d+)?(\.gz)?(\.tmp)?|pytest\.(lock|new)")
+
+
+def mark_removed(layout: Layout) -> None:
+    """Record that the logs are those of a removed cluster, unless the disk is full."""
+    with contextlib.suppress(OSError), open(_marker(layout), "a"):
+        pass
+
+
+def has_foreign_logs(layout: Layout) -> bool:
+    """Return whether the log directory has logs that are not known to be those of a removed cluster."""
+    return not os.path.exists(_marker(layout)) and any(names for _, names in _walk(layout))
+
+
+def delete_stale_logs(layout: Layout) -> None:
+    """Delete the logs of a removed cluster. Other files and whatever is mounted below the directory stay."""
+    if not os.path.exists(_marker(layout)):
+        return
+    for directory, names in reversed(list(_walk(layout))):
+        for name in (*names, *([REMOVED_MARKER_FILE] if directory == os.path.realpath(layout.log_dir) else [])):
+            with contextlib.suppress(OSError):
+                os.unlink(f"{directory}/{name}")
+        if directory != os.path.realpath(layout.log_dir):
+            with contextlib.suppress(OSError):
+                os.rmdir(directory)
+    with contextlib.suppress(OSError):
+        os.rmdir(layout.log_dir)
+
+
+def _walk(layout: Layout) -> Iterator[tuple[str, list[str]]]:
+    """Yield each resolved directory that is not mounted below the log directory, parents first, with its logs."""
+    mounted = mounts.mounts_below(layout.log_dir)
+    for directory, below, names in os.walk(os.path.realpath(layout.log_dir)):
+        below[:] = [name for name in below if f"{directory}/{name}" not in mounted]
+        yield directory, list(filter(_OWN_FILE.fullmatch, names))
+
+
+def _marker(layout: Layout) -> str:
+    return f"{layout.log_dir}/{REMOVED_MARKER_FILE}"
