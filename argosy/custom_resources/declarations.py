@@ -33,16 +33,25 @@ class Declaration(NamedTuple):
     constraints: Field | None = None
 
 
+def is_foreign(value: object) -> bool:
+    """Return whether a class attribute is another library's declaration that a `Model` cannot honor."""
+    return type(value).__name__ in _UNSUPPORTED
+
+
 def is_declaration(value: object) -> bool:
     """Return whether a class attribute describes a field instead of being its default value."""
     is_known = isinstance(value, Field | Rule | msgspec.Meta | dataclasses.Field) or value is ...
-    return is_known or type(value).__name__ in ("FieldInfo", *_UNSUPPORTED)
+    return is_known or type(value).__name__ == "FieldInfo"
+
+
+def check_not_foreign(value: object, where: str) -> None:
+    """Raise TypeError if a field's default is a declaration that `is_foreign` accepts."""
+    if advice := _UNSUPPORTED.get(type(value).__name__):
+        raise TypeError(f"{where}: {advice}")
 
 
 def parse(value: Any, where: str) -> Declaration:
     """Interpret a value that `is_declaration` accepts. Raises TypeError, naming `where`, if it is unsupported."""
-    if advice := _UNSUPPORTED.get(type(value).__name__):
-        raise TypeError(f"{where}: {advice}")
     if isinstance(value, dataclasses.Field):
         given = {name: getattr(value, name) for name in ("default", "default_factory")}
         defaults = {name: each for name, each in given.items() if each is not dataclasses.MISSING}
@@ -67,6 +76,12 @@ def declared_field(cls: type, name: str) -> Field | None:
     """Return the constraints that stood in place of a field's default in a `Model` or one of its bases."""
     declared = (vars(base).get("__declared_fields__", {}) for base in cls.__mro__)
     return next((each[name] for each in declared if name in each), None)
+
+
+def warn_about_non_field(value: object, where: str) -> None:
+    """Warn about a declaration that belongs to no field. It is no error, because released programs ran with it."""
+    advice = _UNSUPPORTED.get(type(value).__name__, "a field needs a type annotation")
+    warnings.warn(f"{where} has no effect: {advice}", stacklevel=3)
 
 
 def warn_about_pydantic_config(name: str, namespace: dict[str, Any]) -> None:

@@ -67,9 +67,13 @@ class ModelMeta(msgspec.StructMeta):
         copied = {key: _copying_its_default(field) for key, field in fields.items()}
         created: Any = super().__new__(cls, name, bases, namespace | copied, **{"kw_only": True, **options})
         for key in fields.keys() - created.__struct_fields__:
-            if key in declared and not (key.isupper() or key.startswith("_")):  # A constant may hold constraints.
-                raise TypeError(f"{name}.{key} is declared as a field, but has no type annotation")
             setattr(created, key, own[key])  # This one is a class variable.
+        for key, value in own.items():
+            is_constant = key.isupper() or key.startswith("_")  # A constant may hold constraints.
+            if key in created.__struct_fields__:
+                declarations.check_not_foreign(value, f"{name}.{key}")
+            elif declarations.is_foreign(value) or (key in declared and not is_constant):
+                declarations.warn_about_non_field(value, f"{name}.{key}")
         # As in pydantic, a field that is declared again loses the constraints of its base.
         redeclared = dict.fromkeys((*own, *namespace.get("__annotations__", ())))
         created.__declared_fields__ = redeclared | {key: each.constraints for key, each in declared.items()}

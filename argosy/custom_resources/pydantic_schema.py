@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import warnings
 from collections.abc import Callable
 from typing import Any, Final, get_args
 
@@ -34,7 +35,7 @@ def structural_schema(model: Any, schema_of: Callable[[type], JsonObject]) -> Js
 
         def dataclass_schema(self, schema: Any) -> Any:
             for field in dataclasses.fields(schema["cls"]):
-                _reject_foreign_markers(f"{schema['cls'].__name__}.{field.name}", field.default, field.type)
+                _check_markers(f"{schema['cls'].__name__}.{field.name}", [field.default], [field.type])
             return super().dataclass_schema(schema)
 
         def datetime_schema(self, schema: Any) -> Any:
@@ -54,14 +55,17 @@ def _check_fields(model: Any) -> None:
         where = f"{model.__name__}.{name}"
         if (field.validation_alias or name) != (field.serialization_alias or name):
             raise TypeError(f"{where}: a field has one name in a CRD; use alias= for both directions")
-        _reject_foreign_markers(where, field.default, field.annotation, *field.metadata)
+        own = [marker for marker in field.metadata if isinstance(marker, Field | Rule)]
+        _check_markers(where, [field.default, *own], [field.annotation, *field.metadata])
 
 
-def _reject_foreign_markers(where: str, *parts: object) -> None:
-    if any(map(_has_foreign_marker, parts)):
-        raise TypeError(
-            f"{where}: pydantic ignores argosy's markers, and msgspec's too; use pydantic.Field and json_schema_extra"
-        )
+def _check_markers(where: str, rejected: list[object], tolerated: list[object]) -> None:
+    """Raise TypeError for a foreign marker in `rejected`. Only warn about one that released programs ran with."""
+    text = f"{where}: pydantic ignores argosy's markers, and msgspec's too; use pydantic.Field and json_schema_extra"
+    if any(map(_has_foreign_marker, rejected)):
+        raise TypeError(text)
+    if any(map(_has_foreign_marker, tolerated)):
+        warnings.warn(text, stacklevel=2)
 
 
 def _has_foreign_marker(hint: object) -> bool:
