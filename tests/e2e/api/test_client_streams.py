@@ -74,6 +74,20 @@ def test_exec_and_logs(client: SyncClient) -> None:
             call()
 
 
+def test_a_command_runs_before_its_output_is_read(client: SyncClient) -> None:
+    data = os.urandom(2 << 20)
+    with client.pods.open_exec("web", ["cat"], stdin=True, **WEB) as process:
+        process.write(data)
+        process.close_stdin()
+        assert b"".join(part for _, part in process) == data
+    with client.pods.open_exec("web", ["tee", "/tmp/unread"], stdin=True, **WEB) as process:
+        process.write(data[:100_000])
+        process.close_stdin()
+    assert client.pods.exec("web", ["cat", "/tmp/unread"], **WEB).stdout == data[:100_000]
+    with pytest.raises(ApiError, match='pods "absent" not found'), client.pods.open_exec("absent", ["true"], **WEB):
+        pass
+
+
 def test_exec_reports_the_exit_of_a_command_that_leaves_its_input_unread(client: SyncClient) -> None:
     # The pause lets the pipes fill up. The result must be the same if they do not.
     done = client.pods.exec("web", ["sh", "-c", "usleep 200000; echo bye; exit 3"], stdin=bytes(20_000_000), **WEB)
