@@ -17,7 +17,7 @@ import msgspec
 
 from argosy.custom_resources import members, pydantic_models
 from argosy.custom_resources.members import Member
-from argosy.objects.json_equality import is_json_equal
+from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.types import JsonObject
 
 _SCALARS: Final = frozenset({str, int, float, bool, type(None), msgspec.UnsetType})

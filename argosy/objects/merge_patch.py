@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.objects.json_equality import is_json_equal
 from argosy.objects.types import JsonObject
 
 
@@ -34,3 +33,19 @@ def apply_merge_patch(old: Any, patch: JsonObject) -> JsonObject:
         else:
             new[key] = apply_merge_patch(new.get(key), value) if isinstance(value, dict) else value
     return new
+
+
+def is_json_equal(left: Any, right: Any) -> bool:
+    """Return whether two JSON values are equal. Unlike in Python, True differs from 1, but 1 equals 1.0."""
+    return left is right or (left == right and _have_same_booleans(left, right))
+
+
+def _have_same_booleans(left: Any, right: Any) -> bool:
+    """Return whether two values that are equal in Python have their booleans in the same places."""
+    if left is right or type(left) is str:
+        return True
+    if isinstance(left, dict):
+        return all(_have_same_booleans(item, right[key]) for key, item in left.items())
+    if isinstance(left, list):
+        return all(map(_have_same_booleans, left, right))
+    return isinstance(left, bool) == isinstance(right, bool)

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 import orjson
 
 from argosy.objects import meta
-from argosy.objects.json_equality import is_json_equal
+from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.types import JsonObject
 from argosy.sdk.writing import write_log
 

@@ -19,7 +19,7 @@ from argosy.base.errors import describe_error
 from argosy.controller import Context, Controller
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.objects.json_equality import is_json_equal
+from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.types import JsonObject
 from argosy.operators import status, threads
 from argosy.operators.caches import OperatorInformers, ReconcilerCaches

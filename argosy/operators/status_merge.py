@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from argosy.objects.json_equality import is_json_equal
+from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.types import JsonObject
 
 LIST_KEYS: Final = ("type", "name", "id")

@@ -11,8 +11,7 @@ from typing import Any
 
 from argosy.custom_resources import lenient
 from argosy.objects import meta
-from argosy.objects.json_equality import is_json_equal
-from argosy.objects.merge_patch import apply_merge_patch, create_merge_patch
+from argosy.objects.merge_patch import apply_merge_patch, create_merge_patch, is_json_equal
 from argosy.objects.types import JsonObject
 
 Patch = JsonObject | list[JsonObject]

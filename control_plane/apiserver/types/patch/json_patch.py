@@ -18,7 +18,7 @@ from argosy.control_plane.apiserver.types.patch.errors import malformed_patch_er
 from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, SchemaType
 from argosy.objects import errors as status
 from argosy.objects import meta
-from argosy.objects.json_equality import is_json_equal
+from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.types import JsonObject
 
 MAX_OPERATIONS = 10_000
