@@ -6,6 +6,7 @@ Control planes and nodes start the same way on every machine. The configuration 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import sys
 from typing import TYPE_CHECKING, Any
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 READY_TIMEOUT_S = time_limits.DEFAULT_WAIT_S
 HOLLOW_NODES_TIMEOUT_S = 600.0
 SUPERVISOR_POLL_S = 1.0
+CHECKS_PER_ETCD_CHECK = 5
+"""A start that takes this many polls may be waiting for an etcd whose members differ. Most end sooner."""
 
 
 def start_processes(
@@ -169,8 +172,14 @@ async def _wait_supervised(
 ) -> None:
     from argosy.deploy.lifecycle import image_loading, launch
 
+    checks = itertools.count(1)
+
     def check() -> None:
         launch.check_for_crashes(layout)
+        if next(checks) % CHECKS_PER_ETCD_CHECK == 0:
+            from argosy.deploy.lifecycle.store import store_health
+
+            store_health.check_not_diverged(layout, config)
         if loading.done():  # Without the built-in images no sandbox starts.
             with contextlib.suppress(image_loading.LoadedImagesFailed):
                 loading.result()

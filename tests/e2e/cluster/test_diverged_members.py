@@ -11,9 +11,10 @@ import pytest
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, CommandFailed, run
+from tests.e2e import clients
 from tests.e2e.cluster.test_backup import make_restore_target
 from tests.e2e.machines import create_machines
-from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments, wait_for_endpoints
+from tests.e2e.planes import VIRTUAL_IP, create_join_arguments, wait_for_endpoints
 
 COPIES = re.compile(r"etcd-1: revision 1\d{9}, [1-9]\d+ keys.*\n.*etcd-2: revision \d{1,4}, \d+ keys")
 KILLED_KEEP = """
@@ -83,7 +84,7 @@ def test_control_plane_with_another_copy_is_removed_and_joins_again(tmp_path: Pa
     with create_machines("differ", 2, tmp_path) as found:
         first, second = found.values()
         first.argosy("server", "--virtual-ip", VIRTUAL_IP)
-        cluster_of(first).kubectl("create", "configmap", "precious")
+        first.run(clients.newest_kubectl(), "create", "configmap", "precious")
         for line in (["backup", f"{tmp_path}/first"], ["down"], ["restore", f"{tmp_path}/first"]):
             first.argosy(*line)
         second.argosy(*create_join_arguments(first, "--server"))
@@ -98,4 +99,4 @@ def test_control_plane_with_another_copy_is_removed_and_joins_again(tmp_path: Pa
         second.argosy(*create_join_arguments(first, "--server"))
         first.argosy("down")
         wait_for_endpoints([second])
-        cluster_of(second).kubectl("get", "configmap", "precious")
+        second.run(clients.newest_kubectl(), "get", "configmap", "precious")
