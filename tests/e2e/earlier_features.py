@@ -23,9 +23,9 @@ _BETA_DISCOVERY = {"Accept": "application/json;g=apidiscovery.k8s.io;v=v2beta1;a
 
 def probe(cluster: Cluster) -> dict[str, bool]:
     """Return whether a new StatefulSet keeps `maxUnavailable`, and whether discovery is served as `v2beta1`."""
-    created = json.loads(
-        cluster.kubectl("create", "--dry-run=server", "-ojson", "-f-", stdin=json.dumps(_STATEFUL_SET))
-    )
+    # The client uses the Unix socket. kubectl could not reach a machine in another network namespace.
+    path = "/apis/apps/v1/namespaces/default/statefulsets?dryRun=All"
+    created = json.loads(cluster.ask(lambda client: client.request("POST", path, json=_STATEFUL_SET)).text)
     discovery = cluster.ask(lambda client: client.request("GET", "/apis", headers=_BETA_DISCOVERY))
     return {
         "maxUnavailable": created["spec"]["updateStrategy"]["rollingUpdate"].get("maxUnavailable") == 3,

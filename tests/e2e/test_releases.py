@@ -18,7 +18,8 @@ import pytest
 
 from argosy.testing import Cluster, run
 from argosy.versions.releases import parse_release
-from tests.e2e import earlier_features
+from tests.e2e import earlier_features, planes
+from tests.e2e.machines import Machine, create_machines
 from tests.released import history
 from tests.root import ROOT
 from tests.termination import run_interruptibly
@@ -83,7 +84,7 @@ def test_examples_and_guide_programs_behave_as_they_did(tree: Path, group: str) 
     shutil.rmtree(tree / f"argosy-{tree.name}.dist-info")
     shutil.copy(ROOT / "tests/released/own_examples.py", tree / "conftest.py")
     tests = [test for test, first in PROGRAM_TESTS[group].items() if parse_release(first) <= parse_release(tree.name)]
-    run_tests(tree, "--durations=10", *tests)
+    run_tests(tree, "--durations=10", "-m", "not upstream", *tests)
 
 
 def test_generated_operator_passes_its_tests(tree: Path, tmp_path: Path) -> None:
@@ -140,3 +141,40 @@ def test_cluster_and_backup_open(tree: Path, target: Cluster, tmp_path: Path) ->
     target.argosy("restore", backup, timeout_s=180)
     check_contents(target, secret, has_earlier_features=release < (0, 5, 0))
     assert accepted - accepted_examples(target, tree) == set()
+
+
+def test_machines_join_during_an_upgrade_and_change_their_gates(tree: Path, tmp_path: Path) -> None:
+    def released(machine: Machine, *arguments: str) -> None:
+        line = ("env", f"PYTHONPATH={tree}", sys.executable, "-P", "-m", "argosy.cli")
+        machine.run(*line, *arguments, "--name", machine.name)
+
+    def upgrade(machine: Machine) -> dict:
+        machine.argosy("stop")
+        machine.argosy("start")
+        return json.loads(Path(machine.layout.config_file).read_bytes())
+
+    def declared_features() -> list[str]:
+        return cluster.get("node", "worker")["status"]["declaredFeatures"]
+
+    gate = "RestartAllContainersOnContainerExits"
+    with create_machines("rl", 3, tmp_path) as machines:
+        first, second, worker = machines.values()
+        cluster = planes.cluster_of(first)
+        released(first, "server", "--virtual-ip", planes.VIRTUAL_IP)
+        created_by = upgrade(first)["created_by"]
+        join = [*planes.create_join_arguments(first), "--node-name", "worker"]
+        released(worker, *join)
+        upgrade(worker)
+        cluster.eventually(lambda: gate in declared_features())
+        released(second, *planes.create_join_arguments(first, "--server"))
+        assert upgrade(second)["created_by"] == created_by
+
+        for plane in (first, second):
+            assert "other machines keep their feature gates" in plane.argosy(
+                "server", f"--feature-gates={gate}=false"
+            )
+        assert "now has the feature gates of its cluster" in worker.argosy(*join)
+        cluster.eventually(lambda: gate not in declared_features())
+        has_earlier_features = parse_release(created_by) < (0, 5, 0)
+        for plane in (first, second):
+            assert set(earlier_features.probe(planes.cluster_of(plane)).values()) == {has_earlier_features}
