@@ -10,6 +10,7 @@ import os
 import shutil
 import sys
 import tarfile
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
@@ -64,9 +65,14 @@ LOGGER = {
 
 
 @pytest.fixture(params=history.COMMITS)
-def tree(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
-    """Return a directory with a release's files. Its name is the release."""
-    return history.export_release(request.param, tmp_path)
+def tree(request: pytest.FixtureRequest) -> Iterator[Path]:
+    """Yield a directory with a release's files, named after it. It is not in /tmp, which nodes cannot see."""
+    (ROOT / "build").mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as directory:
+        exported = history.export_release(request.param, Path(directory))
+        yield exported
+        if (logs := exported / "argosy-results").exists():
+            shutil.copytree(logs, ROOT / logs.name / exported.name, dirs_exist_ok=True)
 
 
 def run_tests(directory: Path, *arguments: str) -> None:
@@ -84,7 +90,7 @@ def test_examples_and_guide_programs_behave_as_they_did(tree: Path, group: str) 
     shutil.rmtree(tree / f"argosy-{tree.name}.dist-info")
     shutil.copy(ROOT / "tests/released/own_examples.py", tree / "conftest.py")
     tests = [test for test, first in PROGRAM_TESTS[group].items() if parse_release(first) <= parse_release(tree.name)]
-    run_tests(tree, "--durations=10", "-m", "not upstream", *tests)
+    run_tests(tree, "--durations=10", "--tb=short", *tests)
 
 
 def test_generated_operator_passes_its_tests(tree: Path, tmp_path: Path) -> None:

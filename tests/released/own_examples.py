@@ -28,7 +28,11 @@ reader.reader_environment = _with_own_examples
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Leave out the pages that run no program. They show messages, whose wording may change."""
+    """Leave out the pages that run no program. They show messages, whose wording may change.
+
+    Also leave out the variants for upstream's kube-apiserver.
+    """
+    items[:] = [item for item in items if not item.get_closest_marker("upstream")]
     items[:] = [item for item in items if item.path.name != "test_docs.py" or _runs_program(item)]
 
 
