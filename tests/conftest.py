@@ -9,7 +9,10 @@ from pathlib import Path
 import pytest
 
 from tests import timeouts
+from tests.async_errors import AsyncErrors
+from tests.batches import BatchLoop
 from tests.cpu_time import CpuReport
+from tests.outcomes import OutcomeLog
 from tests.selection import Selection
 from tests.soak import SOAKING
 from tests.targets import PYTEST_SHARDS
@@ -22,6 +25,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--shard", choices=PYTEST_SHARDS, metavar="NAME", help="Run one shard of `make soak`.")
     parser.addoption("--failures", type=Path, metavar="FILE", help="Append each failure to FILE as it happens.")
     parser.addoption("--cpu-times", type=Path, metavar="FILE", help="Write the CPU time per test file to FILE.")
+    parser.addoption("--outcomes", type=Path, metavar="FILE", help="Write each test's outcome to FILE.")
+    parser.addoption("--queue", type=Path, metavar="DIRECTORY", help="Share the tests with other sessions.")
+    parser.addoption("--deadline", type=float, metavar="SECONDS", help="Start no test after this monotonic time.")
 
 
 class FailureLog:
@@ -39,11 +45,16 @@ class FailureLog:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(timeouts)
+    config.pluginmanager.register(AsyncErrors())
     if path := config.getoption("--failures"):
         config.pluginmanager.register(FailureLog(path))
     config.pluginmanager.register(Selection(config.getoption("--shard"), is_soaking=SOAKING))
     if path := config.getoption("--cpu-times"):
         config.pluginmanager.register(CpuReport(path))
+    if path := config.getoption("--outcomes"):
+        config.pluginmanager.register(OutcomeLog(path))
+    if config.getoption("--queue") or config.getoption("--deadline"):
+        config.pluginmanager.register(BatchLoop(config.getoption("--queue"), config.getoption("--deadline")))
 
 
 GC_THRESHOLD = 50_000

@@ -8,12 +8,12 @@ from pathlib import PurePath
 
 CORE_TEST_DIRS = ("tests/unit/control_plane", "tests/unit/etcd", "tests/unit/argosy/simulation")
 """These are chosen so that the two sessions of unit tests end at about the same time."""
-SESSIONS = {
-    "e2e": ("tests/e2e", "-m", "not apart"),
-    "apart": ("tests/e2e", "-m", "apart"),
+UNIT_SESSIONS = {
     "core": (*CORE_TEST_DIRS, "tests/conformance"),
     "rest": ("tests/unit", *(f"--ignore={path}" for path in CORE_TEST_DIRS), "tests/sim", "tests/page"),
 }
+QUEUE_SESSIONS = {"e2e-1": ("tests/e2e",), "e2e-2": ("tests/e2e", "-m", "not three_members")}
+"""These share one queue. The second one's shared cluster has a single etcd member, which saves CPU time."""
 
 
 @dataclass(frozen=True)

@@ -28,19 +28,6 @@ from tests.root import ROOT
 
 EXAMPLES = ROOT / "deploy" / "examples"
 PROVIDERS = ROOT / "tests" / "e2e" / "providers"
-FIRST_SESSION_FILES = (
-    "test_api_only.py",
-    "test_backup.py",
-    "test_ci_jobs.py",
-    "test_crash_safety.py",
-    "test_explore.py",
-    "test_external_etcd.py",
-    "test_runtimes.py",
-    "test_store_members.py",
-    "test_wheel.py",
-    "test_why_without_root.py",
-)
-"""These start their own clusters but run in the first session, so that both sessions take equally long."""
 LAST_FILES = ("test_crashes.py", "test_page.py", "test_behaviours.py")
 """These run last on the shared cluster. Crashes then affect no other test, and the 60 pods of `test_behaviours.py`
 end with their nodes, which is much cheaper than deleting each.
@@ -88,29 +75,42 @@ def needs_root(item: pytest.Item) -> bool:
     return uses_shared_cluster(item) or not (uses_balanced_cluster(item) or name.startswith(UNPRIVILEGED_TESTS))
 
 
-def is_in_second_session(item: pytest.Item) -> bool:
-    """Return whether a test belongs to the second session.
+def needs_three_members(item: pytest.Item) -> bool:
+    """Return whether a test needs three etcd members in the shared cluster."""
+    if item.get_closest_marker("three_members"):
+        return True
+    is_about_faults = item.path.parent.name in ("cluster", "faults", "network") and item.path.name != "test_docs.py"
+    return is_about_faults and uses_shared_cluster(item)
 
-    That session has the tests that start their own clusters or need three etcd members, and the network tests.
+
+def choose_batch(item: pytest.Item) -> str:
+    """Return the name under which the queue hands a test to a session, together with the others of that name.
+
+    That is a file's tests on one kind of cluster, or all tests of a cluster that only one session should start.
     """
-    folder, file = item.path.parent.name, item.path.name
-    if file in FIRST_SESSION_FILES:
-        return False
-    return not uses_shared_cluster(item) or (folder in ("cluster", "faults", "network") and file != "test_docs.py")
+    file = item.nodeid.partition("::")[0]
+    if uses_shared_cluster(item):
+        return f"{file} on {'three members' if needs_three_members(item) else 'the shared cluster'}"
+    if uses_balanced_cluster(item):
+        return "balanced"
+    return next((name for name in ("pair", "three") if name in getattr(item, "fixturenames", ())), file)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     # The tests of each cluster run together, so that it does not idle in between. The clusters that last until the
-    # end of the session come last.
+    # end of the session come last. What only one session can run comes before what balances the sessions.
     items.sort(key=lambda item: (uses_balanced_cluster(item), "pair" in getattr(item, "fixturenames", ())))
-    items.sort(key=lambda item: (uses_shared_cluster(item), item.path.name in LAST_FILES))
+    items.sort(
+        key=lambda item: (uses_shared_cluster(item), item.path.name in LAST_FILES, not needs_three_members(item))
+    )
     for item in items:
         if "/e2e/" in str(item.path):
             item.add_marker(pytest.mark.e2e)
+            item.add_marker(pytest.mark.batch(choose_batch(item)))
             if needs_root(item):
                 item.add_marker(pytest.mark.root)
-            if is_in_second_session(item):
-                item.add_marker(pytest.mark.apart)
+            if needs_three_members(item):
+                item.add_marker(pytest.mark.three_members)
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -158,12 +158,12 @@ def registries(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], registries: Path) -> list[str]:
     """Return the shared cluster's flags, which shorten timeouts to seconds and add registries on the LAN.
-    The first session has only one etcd member, because none of its tests injects etcd faults. The second collects
-    metrics less often, because none of its tests scales pods by them.
+    To save CPU time, it has one etcd member unless a selected test needs three. If all do, it collects metrics less
+    often, because none of those scales pods by them.
     """
     if os.geteuid() != 0:
         return []
-    marks = [item.get_closest_marker("apart") for item in request.session.items if uses_shared_cluster(item)]
+    marks = [needs_three_members(item) for item in request.session.items if uses_shared_cluster(item)]
     return [
         *("--stores", "3" if any(marks) else "1"),
         *("--ingress", "-p", f"{published[0]}:{published[1]}"),

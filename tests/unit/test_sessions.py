@@ -14,25 +14,25 @@ import pytest
 from argosy.deploy.linux.polling import wait_until
 from tests.features import list_named_tests
 from tests.root import ROOT
-from tests.targets import SESSIONS, SOAK_GROUPS, find_soak_group
+from tests.targets import QUEUE_SESSIONS, SOAK_GROUPS, UNIT_SESSIONS, find_soak_group
 
 
 def is_in_session(path: Path, arguments: Sequence[str]) -> bool:
-    """Return whether a session runs a file's tests, or at least those with the session's marker."""
+    """Return whether a session collects a file's tests."""
     folders = [item for item in arguments if item.startswith("tests/")]
     left_out = [item.removeprefix("--ignore=") for item in arguments if item.startswith("--ignore=")]
     return any(map(path.is_relative_to, folders)) and not any(map(path.is_relative_to, left_out))
 
 
 def test_every_test_is_in_one_session_and_one_soak_group() -> None:
+    assert "-m" not in QUEUE_SESSIONS["e2e-1"], "one session must be able to run all that is in the queue"
     files = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py")]
     assert len(files) > 100
     for path in files:
         if path.is_relative_to("tests/host"):
             continue  # These need a VM, and run in `make test-host`.
-        having = [arguments for arguments in SESSIONS.values() if is_in_session(path, arguments)]
-        markers = sorted(item[item.index("-m") + 1] if "-m" in item else "" for item in having)
-        assert markers in (["apart", "not apart"], [""]), path
+        sessions = (*UNIT_SESSIONS.values(), QUEUE_SESSIONS["e2e-1"])
+        assert sum(is_in_session(path, arguments) for arguments in sessions) == 1, path
         assert find_soak_group(str(path)), f"{path} is in no shard of `make soak`; add it in tests/targets.py"
     assert [path for group in SOAK_GROUPS for path in group.paths if not (ROOT / path).exists()] == []
 
@@ -45,25 +45,26 @@ def test_no_test_is_in_a_file_that_pytest_does_not_collect() -> None:
     assert [file for file in files if not re.fullmatch(r"tests/(.*/)?test_\w+\.py", file)] == []
 
 
-def build_runner_command(folder: Path, checks: tuple[str, ...] = (), **sessions: list[str]) -> list[str]:
-    """Build a command that runs these sessions. Each test is given as a body that may create the file `tried`."""
-    arguments = {}
-    for name, bodies in sessions.items():
-        path = folder / f"test_{name}.py"
-        tests = [
-            f"def test_{number}():\n    tried = Path(__file__ + '.{number}')\n    {body}\n"
-            for number, body in enumerate(bodies)
-        ]
-        path.write_text("from pathlib import Path\n\n" + "\n".join(tests))
-        arguments[name] = (
-            str(path),
-            "-c",
-            str(ROOT / "pyproject.toml"),
-            "--rootdir",
-            str(folder),
-            "-ptests.conftest",
-        )
-    call = f"m.main({arguments}, pathlib.Path({str(folder)!r}), {checks!r})"
+def write_tests(folder: Path, name: str, bodies: Sequence[str]) -> str:
+    """Write a test file and return its path. Each test is given as a body that may create the file `tried`."""
+    path = folder / f"test_{name}.py"
+    tests = [
+        f"def test_{number}():\n    tried = Path(__file__ + '.{number}')\n    {body}\n"
+        for number, body in enumerate(bodies)
+    ]
+    path.write_text("import asyncio, os\nfrom pathlib import Path\n\n" + "\n".join(tests))
+    return str(path)
+
+
+def build_runner_command(
+    folder: Path, checks: tuple[str, ...] = (), workers: int = 0, **files: list[str]
+) -> list[str]:
+    """Build a command that runs each file in its own session, or all of them through a queue if there are workers."""
+    options = ("-c", str(ROOT / "pyproject.toml"), "--rootdir", str(folder), "-ptests.conftest")
+    paths = {name: write_tests(folder, name, bodies) for name, bodies in files.items()}
+    sessions = {} if workers else {name: (path, *options) for name, path in paths.items()}
+    queued = {f"w{number}": (*paths.values(), *options) for number in range(workers)}
+    call = f"m.main({sessions}, {queued}, pathlib.Path({str(folder)!r}), {checks!r})"
     code = f"import sys, pathlib, tests.__main__ as m; sys.exit({call})"
     return [sys.executable, "-c", code]
 
@@ -93,6 +94,49 @@ def test_the_error_is_repeated_at_the_end_of_the_log(tmp_path: Path) -> None:
 def test_a_test_that_ends_its_session_fails_the_run(tmp_path: Path) -> None:
     done = run_sessions(tmp_path, cut=["__import__('os')._exit(0)"])
     assert (done.returncode, "pytest exited before it had finished" in done.stdout) == (1, True)
+
+
+RECORDS_PID = "tried.open('x').write(str(os.getpid()))"
+
+
+def test_workers_share_the_files_and_run_each_once(tmp_path: Path) -> None:
+    waits = "while not tried.with_name('test_last.py.0').exists(): __import__('time').sleep(0.01)"
+    done = run_sessions(
+        tmp_path, workers=2, slow=[RECORDS_PID, waits, RECORDS_PID], fast=[RECORDS_PID] * 2, last=[RECORDS_PID]
+    )
+    assert (done.returncode, "\nPASSED: 6 passed, 0 failed, 0 skipped; " in done.stdout) == (0, True), done.stdout
+    slow, others = ({path.read_text() for path in tmp_path.glob(f"test_{name}*.py.?")} for name in ("s", "[fl]"))
+    assert (len(slow), len(others), slow == others) == (1, 1, False)
+
+
+def test_a_dead_worker_fails_the_run_and_its_tests_are_named(tmp_path: Path) -> None:
+    done = run_sessions(tmp_path, workers=2, fatal=["os.kill(os.getpid(), 9)", "pass"], good=["pass"])
+    assert done.returncode == 1
+    assert "NOT RUN test_fatal.py::test_1\n" in done.stdout
+    assert "\nFAILED: 1 passed, 0 failed, 0 skipped, 2 not run; " in done.stdout
+
+
+def test_a_test_that_runs_twice_fails_the_run(tmp_path: Path) -> None:
+    command = build_runner_command(tmp_path, one=["pass"], two=[])
+    command[-1] = command[-1].replace("test_two.py", "test_one.py")
+    done = subprocess.run(command, cwd=ROOT, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+    assert (done.returncode, "RUN TWICE test_one.py::test_0\n" in done.stdout) == (1, True)
+
+
+def test_unawaited_coroutines_and_unhandled_task_errors_fail_their_tests(tmp_path: Path) -> None:
+    run = (
+        "async def fail(): 1 / 0\n    async def main(): {}; await asyncio.sleep(0.01)\n    asyncio.run(main())".format
+    )
+    bodies = [
+        "asyncio.sleep(0)",
+        run("asyncio.ensure_future(fail())"),
+        run("from argosy.tasks.background import spawn; spawn(fail(), 'job')"),
+        run("asyncio.get_running_loop().call_soon(lambda: 1 / 0)"),
+        run("await asyncio.gather(fail(), return_exceptions=True)"),
+        "cycle = [asyncio.sleep(0)]; cycle.append(cycle)",
+    ]
+    done = run_sessions(tmp_path, lost=bodies)
+    assert re.findall(r"\| FAILED test_lost.py::test_(\d)\n", done.stdout) == ["0", "1", "2", "3", "5"], done.stdout
 
 
 def run_as_test(root: Path, node_id: str, source: str, *flags: str, **environment: str) -> tuple[int, str]:
@@ -127,7 +171,9 @@ def test_cpu_time_includes_daemons(tmp_path: Path) -> None:
     orphan = [sys.executable, "-Sc", "import os, time\nif os.fork() == 0:\n  while time.process_time() < 0.6: pass"]
     done = run_sessions(tmp_path, busy=[f"__import__('subprocess').run({orphan}, capture_output=True)"])
     assert done.returncode == 0
-    assert re.match(r"wall time \d+ s, CPU time [1-9]\d* s", done.stdout.splitlines()[-1])
+    assert re.match(
+        r"PASSED: 1 passed, 0 failed, 0 skipped; wall time \d+ s, CPU time [1-9]\d* s", done.stdout.splitlines()[-1]
+    )
     if "without daemons" in done.stdout:
         pytest.skip("the kernel does not allow perf events")
     (used_s,) = re.findall(r"(\S+) test_busy.py", (tmp_path / "busy/cpu-times.txt").read_text())

@@ -92,7 +92,7 @@ def test_the_watch_survives_the_api_server(cluster: Cluster, tmp_path: Path) -> 
         sees("ADDED kube-root-ca.crt", "ADDED one", "ADDED two", "DELETED one")
 
 
-@pytest.mark.apart  # kills an etcd member
+@pytest.mark.three_members  # kills an etcd member
 def test_the_chaos_example(cluster: Cluster) -> None:
     found = importlib.util.spec_from_file_location("chaos_example", EXAMPLES / "test_chaos.py")
     assert found is not None and found.loader is not None

@@ -54,7 +54,7 @@ def typed(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> dict[st
 @pytest.mark.parametrize(
     "page",
     [
-        pytest.param(page, id=page.stem, marks=[pytest.mark.apart] * (page.stem in PAGES_WITH_FAULTS))
+        pytest.param(page, id=page.stem, marks=[pytest.mark.three_members] * (page.stem in PAGES_WITH_FAULTS))
         for page in PAGES
     ],
 )

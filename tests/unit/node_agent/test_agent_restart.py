@@ -16,6 +16,7 @@ from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 READY = {"name": "main", "image": "busybox:1", "readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 5}}
 
 
+@pytest.mark.async_errors
 @scene(run_on_node)
 async def test_the_agent_ends_when_its_relister_fails(world: World) -> None:
     await world.stop()

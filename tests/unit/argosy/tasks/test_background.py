@@ -15,6 +15,7 @@ async def fail() -> None:
 
 
 @scene(virtual_time)
+@pytest.mark.async_errors
 async def test_a_failure_is_logged_although_the_task_is_still_referenced(*, caplog: pytest.LogCaptureFixture) -> None:
     task = background.spawn(fail(), "job")
     await asyncio.wait([task])
@@ -49,6 +50,7 @@ async def test_a_loop_restarts_with_a_bounded_backoff_that_resets(*, caplog: pyt
 
 
 @scene(virtual_time)
+@pytest.mark.async_errors
 async def test_a_cancelled_loop_whose_cleanup_fails_is_not_restarted(*, caplog: pytest.LogCaptureFixture) -> None:
     started = asyncio.Event()
 
@@ -69,6 +71,7 @@ async def test_a_cancelled_loop_whose_cleanup_fails_is_not_restarted(*, caplog: 
 
 @pytest.mark.parametrize("by_timer", [False, True])
 @scene(real_time, 10)  # The simulator's timers do not carry the context that holds the owner.
+@pytest.mark.async_errors
 async def test_an_essential_failure_ends_its_owner_and_no_other(*, by_timer: bool) -> None:
     ended = []
 

@@ -1,0 +1,66 @@
+"""The pytest plugin that fails a test if a coroutine is never awaited, or if nothing handles a task's exception.
+
+Python only prints or logs these, often when the object is garbage collected. That can be after the test that caused
+it, but is at the latest after the last test of its file.
+"""
+
+from __future__ import annotations
+
+import gc
+import logging
+import sys
+from collections.abc import Generator
+from typing import Any
+
+import pytest
+
+LOGGED_ERRORS = {
+    "asyncio": ("Task exception was never retrieved", "Exception in callback"),
+    "background": ("background task failed task=",),  # argosy/tasks/background.py retrieves the exception itself.
+}
+"""For each logger, how its messages about an unhandled error start."""
+GRPC_NOISE = "Exception in callback PollerCompletionQueue."
+"""grpcio shares one queue among all event loops, and fails when a late event is for an earlier test's loop."""
+
+
+class AsyncErrors(logging.Filter):
+    """Collects the errors. It is a filter because a handler would change where other messages go."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._errors: list[str] = []
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        message = record.getMessage()
+        if message.startswith(LOGGED_ERRORS[record.name]) and not message.startswith(GRPC_NOISE):
+            self._errors.append(logging.Formatter().format(record))
+        return True
+
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        report_other = sys.unraisablehook
+
+        def report(unraisable: Any) -> None:
+            # `filterwarnings` in pyproject.toml turns the warning into this exception.
+            if isinstance(unraisable.exc_value, RuntimeWarning) and "never awaited" in str(unraisable.exc_value):
+                self._errors.append(str(unraisable.exc_value))
+            else:
+                report_other(unraisable)
+
+        sys.unraisablehook = report
+        session.config.add_cleanup(lambda: setattr(sys, "unraisablehook", report_other))
+        for name in LOGGED_ERRORS:
+            logging.getLogger(name).addFilter(self)
+
+    def pytest_unconfigure(self) -> None:
+        for name in LOGGED_ERRORS:
+            logging.getLogger(name).removeFilter(self)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_teardown(self, item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+        yield
+        if nextitem is None or nextitem.path != item.path:
+            gc.collect()
+        errors, self._errors = self._errors, []
+        if errors and not item.get_closest_marker("async_errors"):
+            heading = "This test, or an earlier one whose garbage was collected only now, left an unhandled error:"
+            pytest.fail("\n".join((heading, *errors)), pytrace=False)
