@@ -26,6 +26,7 @@ ADDRESS = "10.0.2.15"
 USER = "tester"
 DEVELOPER = "developer"
 """An ordinary account, without sudo."""
+KVM_DEVICE = Path("/dev/kvm")
 BOOT_S = 600.0
 COMMAND_S = 300.0
 POLL_S = 5.0
@@ -71,6 +72,16 @@ tar -cz --ignore-failed-read -C /tmp diagnosis -C /var/log argosy
 """
 
 
+def build_qemu_command(kvm: Path = KVM_DEVICE) -> list[str]:
+    """Return the start of QEMU's command line, which uses KVM if this process can, and otherwise emulates the CPU."""
+    try:
+        # In a container, the device can exist although opening it is forbidden.
+        os.close(os.open(kvm, os.O_RDWR))
+    except OSError:
+        return ["qemu-system-x86_64", "-machine", "q35", "-accel", "tcg,thread=multi", "-cpu", "Nehalem"]
+    return ["qemu-system-x86_64", "-machine", "q35", "-accel", "kvm", "-cpu", "host"]
+
+
 class Vm:
     """The one VM of this machine. Its state is in files, so another process can go on with a VM that was kept."""
 
@@ -104,7 +115,7 @@ class Vm:
         self._port_file.write_text(port)
         image.print_step("Booting the VM")
         image.run(
-            *("qemu-system-x86_64", "-machine", "q35", "-accel", "tcg,thread=multi", "-cpu", "Nehalem"),
+            *build_qemu_command(),
             *("-smp", str(min(4, os.cpu_count() or 1)), "-m", "4G", "-nodefaults", "-display", "none"),
             *("-kernel", root / "vmlinuz", "-initrd", root / "initrd.img"),
             *("-append", "root=/dev/vda rw console=ttyS0 mitigations=off"),
