@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: help up down test test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike clean
+.PHONY: help up down quick test release-check test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike clean
 .PHONY: deps deps-check deps-unit lock
 
 deps: ## Install everything that the tests need (the default target).
@@ -34,10 +34,14 @@ down: ## Delete that cluster.
 	@PYTHON=$(PYTHON) deploy/install.sh run
 	$(BIN)/argosy down --name $(NAME)
 
+# It compares the working tree with main. For the last commit: make quick BASE=HEAD~1. LIMIT=0 lifts the time limit.
+quick: deps-unit ## Run `make check` and the tests nearest to your change.
+	$(BIN)/python -m tests.quick $(if $(BASE),--base $(BASE)) $(if $(LIMIT),--limit $(LIMIT))
+
 test: deps ## Run `make check` and the test suite in parallel.
 	$(BIN)/python -m tests
 
-# Argosy in an emulated Debian 13 with systemd, AppArmor, Docker and ufw: docs/internals/testing.md.
+# Argosy in a Debian 13 VM with systemd, AppArmor, Docker and ufw: docs/internals/testing.md.
 # Some of its tests: make test-host FILE=tests/host/test_join.py
 HOST_PACKAGES := qemu-system-x86 mmdebstrap debian-archive-keyring e2fsprogs openssh-client
 test-host: deps ## Test in a VM with systemd, AppArmor, Docker and ufw.
@@ -67,13 +71,16 @@ unit: deps-unit ## Run the unit tests. FILE= selects some of them.
 	$(BIN)/pytest $(or $(FILE),tests/unit)
 
 # Runs what `make test` has no time for: many more simulation seeds and property-test cases, every installed kubectl
-# version, and the tests marked `soak`. To choose other seeds: make soak SHARD=sim SEEDS=1000-3000
-SEEDS ?= 0-999
+# version, and the tests marked `soak`. The seeds change daily. To choose them: make soak SHARD=sim SEEDS=1000-3000
 soak: deps ## Run the long tests. SHARD= selects a shard of them.
-	$(BIN)/python -m tests.shards $(SHARD) --seeds $(SEEDS)
+	$(BIN)/python -m tests.shards $(SHARD) $(if $(SEEDS),--seeds $(SEEDS))
 
 soak-shards: ## List the shards of `make soak`.
-	@$(PYTHON) -m tests.shards --list --seeds $(SEEDS)
+	@$(PYTHON) -m tests.shards --list $(if $(SEEDS),--seeds $(SEEDS))
+
+# Run it again to resume after an interruption or a fix. To start over with new seeds: make release-check FRESH=1
+release-check: deps ## Sample the long tests before a release; about 90 minutes.
+	$(BIN)/python -m tests.release_check $(if $(FRESH),--fresh)
 
 # Slow results do not fail this target.
 bench: deps ## Run the benchmarks and compare with similar tools.

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from tests import timeouts
+from tests import soak, timeouts
 from tests.async_errors import AsyncErrors
 from tests.batches import BatchLoop
 from tests.cpu_time import CpuReport
 from tests.outcomes import OutcomeLog
+from tests.sample import Sample
 from tests.selection import Selection
-from tests.soak import SOAKING
 from tests.targets import PYTEST_SHARDS
 
 # These boot a VM, so they run only when they are named, as `make test-host` does.
@@ -23,6 +23,9 @@ collect_ignore = ["host"]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--shard", choices=PYTEST_SHARDS, metavar="NAME", help="Run one shard of `make soak`.")
+    parser.addoption("--soak-seeds", type=soak.parse_seeds, metavar="FIRST-LAST", help="Use these seeds if SOAK=1.")
+    parser.addoption("--sample", action="store_true", help="Shuffle all tests of the shard's group, by the seeds.")
+    parser.addoption("--require", action="append", metavar="TEST", help="Run a sample's test first, and in any case.")
     parser.addoption("--failures", type=Path, metavar="FILE", help="Append each failure to FILE as it happens.")
     parser.addoption("--cpu-times", type=Path, metavar="FILE", help="Write the CPU time per test file to FILE.")
     parser.addoption("--outcomes", type=Path, metavar="FILE", help="Write each test's outcome to FILE.")
@@ -48,7 +51,11 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(AsyncErrors())
     if path := config.getoption("--failures"):
         config.pluginmanager.register(FailureLog(path))
-    config.pluginmanager.register(Selection(config.getoption("--shard"), is_soaking=SOAKING))
+    soak.SEEDS = config.getoption("--soak-seeds") or soak.SEEDS
+    shard, is_sample = config.getoption("--shard"), config.getoption("--sample")
+    config.pluginmanager.register(Selection(shard, is_soaking=soak.SOAKING, is_whole_group=is_sample))
+    if is_sample:
+        config.pluginmanager.register(Sample(shard, soak.SEEDS[0], config.getoption("--require") or ()))
     if path := config.getoption("--cpu-times"):
         config.pluginmanager.register(CpuReport(path))
     if path := config.getoption("--outcomes"):

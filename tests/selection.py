@@ -47,11 +47,12 @@ def _soak_group(item: pytest.Item) -> targets.SoakGroup | None:
 class Selection:
     """Deselects tests, and says in the summary what was left out for lack of root, and which features' tests skip."""
 
-    def __init__(self, shard: str | None, *, is_soaking: bool) -> None:
+    def __init__(self, shard: str | None, *, is_soaking: bool, is_whole_group: bool = False) -> None:
         if shard and not is_soaking:
             raise pytest.UsageError(f"--shard needs SOAK=1; run `make soak SHARD={shard}`")
         self._shard = shard
         self._is_soaking = is_soaking
+        self._is_whole_group = is_whole_group
         self._needing_root: Counter[str] = Counter()
         self._passed: set[str] = set()
         self._skipped: set[str] = set()
@@ -86,7 +87,7 @@ class Selection:
         if self._shard:
             group = targets.PYTEST_SHARDS[self._shard]
             members = [item for item in items if _soak_group(item) is group]
-            return members[group.shards.index(self._shard) :: group.parts]
+            return members if self._is_whole_group else members[group.shards.index(self._shard) :: group.parts]
         return [item for item in items if self._is_soaking or not _markers(item) & SOAK_ONLY_MARKERS]
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:

@@ -1,4 +1,5 @@
-# Runs the long tests every night, one job for each shard. It passes actionlint, but has not run on GitHub yet.
+# Runs the long tests every night, one job for each shard, with new seeds that each job prints.
+# It passes actionlint, but has not run on GitHub yet.
 name: soak
 on:
   schedule:

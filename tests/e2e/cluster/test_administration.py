@@ -22,8 +22,9 @@ from tests.root import ROOT
 from tests.sim.administration import steps
 from tests.sim.administration.model import Model
 from tests.sim.administration.runner import run_plan
+from tests.soak import choose_seeds
 
-SOAK_SEEDS, SOAK_LENGTH = range(6), 12
+SOAK_SEEDS, SOAK_LENGTH = choose_seeds(6, otherwise=1), 12
 SIMULATED_ONLY = (steps.Import, steps.Stop, steps.Wait)
 """No command imports a snapshot into a cluster or keeps one member stopped, and waiting would take a minute."""
 TIMEOUT_S = 180.0

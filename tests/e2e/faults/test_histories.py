@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.history.play import run_seed
+from tests.soak import choose_seeds
 
-SOAK_SEEDS = [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 201)]
+SOAK_SEEDS = [pytest.param(seed, marks=pytest.mark.soak) for seed in choose_seeds(200, otherwise=0) if seed != 1]
 ACK_BEFORE_FSYNC_PATCH = """
 from argosy.etcd.storage.wal import Wal
 Wal.durable_index = property(lambda self: self.last_index, lambda self, value: None)

@@ -15,13 +15,13 @@ from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed
 from argosy.simulation.core import virtual
 from tests.scene import scene, virtual_time
-from tests.soak import SOAKING
+from tests.soak import SOAKING, choose_seeds
 from tests.unit.etcd import sim_cluster
 from tests.unit.etcd.resending import acknowledge_and_resend
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, watch_all
 
 KEYS = [b"a", b"b", b"c"]
-SEEDS = range(100 if SOAKING else 1)
+SEEDS = choose_seeds(100, otherwise=1)
 
 
 async def inject_faults(cluster: Cluster, until: float, kinds: Sequence[int] = range(6)) -> None:

@@ -1,5 +1,6 @@
 """Each long test runs in exactly one shard of `make soak`, and `make test` deselects it."""
 
+import datetime
 import os
 import re
 import signal
@@ -66,6 +67,24 @@ def test_the_simulator_shards_run_each_seed_once() -> None:
     built = shards.build_shards(shards.parse_seeds("7-207")).values()
     parts = [shards.parse_seeds(words[1].removeprefix("--seeds=")) for words in built if words[0] == "tests.sim"]
     assert [seed for part in parts for seed in part] == list(range(7, 208))
+
+
+def test_the_seeds_change_each_day_and_reach_every_shard() -> None:
+    first, second = (shards.choose_daily_seeds(datetime.date(2030, 1, day)) for day in (1, 2))
+    assert not set(first) & set(second)
+    today, tomorrow = shards.build_shards(first), shards.build_shards(second)
+    assert list(today) == list(tomorrow)
+    assert [name for name in today if today[name] == tomorrow[name] and not name.startswith("failed-")] == []
+
+
+def test_each_seed_that_has_failed_gets_a_shard() -> None:
+    built = shards.build_failed_seeds("# why\n17 sim  # why\r\n\n4 tests/unit/test_a.py::test_b\n")
+    assert {name: words[:3] for name, words in built.items()} == {
+        "failed-1": ["tests.sim", "--seeds=17-17", "--replays=1"],
+        "failed-2": ["pytest", "tests/unit/test_a.py::test_b", "--soak-seeds=4-4"],
+    }
+    with pytest.raises(ValueError, match="not '17 smi'"):
+        shards.build_failed_seeds("17 smi")
 
 
 def test_a_failed_shard_fails_the_run_after_the_others_have_run(capfd: pytest.CaptureFixture[str]) -> None:

@@ -10,7 +10,7 @@ from argosy.etcd.errors import EtcdError
 from argosy.etcd.state.machine import CommandKind
 from argosy.pb import etcd_pb2 as pb
 from tests.scene import scene, virtual_time
-from tests.soak import SOAKING
+from tests.soak import choose_seeds
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, put, start_cluster
 
 
@@ -37,7 +37,7 @@ async def write(cluster: Cluster, member: str, key: bytes, answered: list[bytes]
 
 
 @pytest.mark.seeds
-@pytest.mark.parametrize("seed", range(100 if SOAKING else 2))
+@pytest.mark.parametrize("seed", choose_seeds(100, otherwise=2))
 @scene(virtual_time)
 async def test_leadership_transfer_is_fast_under_concurrent_writes(*, seed: int) -> None:
     cluster, old, new = await start_three_members(seed)

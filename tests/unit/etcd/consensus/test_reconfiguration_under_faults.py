@@ -11,12 +11,12 @@ import pytest
 from argosy.simulation.core import virtual
 from tests.history.checker import find_violations
 from tests.history.recorder import Recorder
-from tests.soak import SOAKING
+from tests.soak import choose_seeds
 from tests.unit.etcd import sim_cluster
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer
 
 KEYS = [b"a", b"b"]
-SEEDS = range(300 if SOAKING else 2)
+SEEDS = choose_seeds(300, otherwise=2)
 
 
 async def inject_faults(cluster: ReconfigurableCluster) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from tests.clouds.simulation.run import run_seed
-from tests.soak import SOAKING
+from tests.soak import choose_seeds
 
 PACKAGE = "argosy.control_plane.autoscaler."
 _scale = NodeAutoscaler._scale
@@ -81,7 +81,7 @@ BUGS = {
 
 
 @pytest.mark.seeds
-@pytest.mark.parametrize("seed", range(1000 if SOAKING else 12))
+@pytest.mark.parametrize("seed", choose_seeds(1000, otherwise=12))
 def test_no_rule_is_broken(seed: int) -> None:
     cloud = run_seed(seed)
     assert not cloud.violations, "\n".join(cloud.trace)

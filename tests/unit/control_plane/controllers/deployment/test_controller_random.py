@@ -17,7 +17,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.soak import SOAKING
+from tests.soak import choose_seeds
 from tests.unit.control_plane.controllers.world import World, deployment, run, template
 
 STEPS = 20
@@ -66,7 +66,7 @@ def on_seed(seed: int) -> Callable[..., None]:
 
 
 @pytest.mark.seeds
-@pytest.mark.parametrize("seed", range(200 if SOAKING else 3))
+@pytest.mark.parametrize("seed", choose_seeds(200, otherwise=3))
 @scene("on_seed")
 async def test_random_changes_converge_to_the_final_spec(world: World, *, seed: int) -> None:
     choice = random.Random(seed)
