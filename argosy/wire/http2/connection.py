@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from argosy import logs
 from argosy.wire.http2 import frames, validation
@@ -29,13 +29,11 @@ from argosy.wire.http2.headers import (
     HeadersTooLarge,
     encode_error_response,
 )
+from argosy.wire.http2.owner_protocol import Owner
 from argosy.wire.http2.request_slots import LargeRequestSlots
 from argosy.wire.http2.resets import StreamResets
 from argosy.wire.http2.window_probes import BdpPingDelayer
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
-
-if TYPE_CHECKING:
-    from argosy.wire.http2.connection_owner import ConnectionOwner
 
 MAX_LARGE_RESPONSES: Final = 4
 """How many calls with large responses (`Methods.long`) a client may have in flight. Others wait until it has read a
@@ -69,7 +67,7 @@ class Connection(asyncio.Protocol):
     """What the peer must send before its first frame."""
     _extra_settings: ClassVar[dict[int, int]] = {}
 
-    def __init__(self, service: ConnectionOwner) -> None:
+    def __init__(self, service: Owner[Connection]) -> None:
         self.loop = asyncio.get_running_loop()
         self.peer = ""
         self.peername: Any = None

@@ -9,19 +9,41 @@ from __future__ import annotations
 import asyncio
 from abc import ABC, abstractmethod
 from collections import deque
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from argosy.wire.http2 import frames, validation
 from argosy.wire.http2.frames import StreamError
 from argosy.wire.http2.headers import HeaderFields
-
-if TYPE_CHECKING:
-    from argosy.wire.http2.connection import Connection
+from argosy.wire.http2.resets import StreamResets
 
 WRITE_BATCH_BYTES: Final = 64 << 10
 """How much response data is passed to the transport at a time, so that TLS's copies stay in the CPU cache."""
 UNREAD_TIMEOUT_S: Final = 60.0
 """How long a response may go unread. This is upstream's request timeout, but here any progress restarts it."""
+
+
+class StreamCarrier(Protocol):
+    """What every stream needs from its connection. `Connection` describes the members."""
+
+    loop: asyncio.AbstractEventLoop
+    window: int
+    initial_window: int
+    max_frame_bytes: int
+    paused: bool
+    is_peer_reading: bool
+    resets: StreamResets
+
+    def write(self, data: bytes) -> None: ...
+
+    def frame_headers(self, stream_id: int, flags: int, block: bytes) -> bytes: ...
+
+    def record_sent_bytes(self, size: int) -> None: ...
+
+    def mark_blocked(self, stream: Http2Stream) -> None: ...
+
+    def wake_when_writable(self, stream: Http2Stream) -> None: ...
+
+    def remove_stream(self, stream: Http2Stream) -> None: ...
 
 
 class Http2Stream(ABC):
@@ -42,7 +64,7 @@ class Http2Stream(ABC):
         "window",
     )
 
-    def __init__(self, connection: Connection, stream_id: int, content_length: int | None = None) -> None:
+    def __init__(self, connection: StreamCarrier, stream_id: int, content_length: int | None = None) -> None:
         self.id = stream_id
         self.window = connection.initial_window
         """The stream's send window. It can be negative after the client shrinks its initial window."""

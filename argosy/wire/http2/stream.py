@@ -42,6 +42,8 @@ log = logs.get("argosy.wire.http2.stream")
 class ServerStream(Http2Stream):
     """One gRPC call that is being served."""
 
+    _connection: Connection
+
     __slots__ = (
         "_begun",
         "_buffer",

@@ -229,6 +229,8 @@ class Http2RestServer(ConnectionOwner):
 class RestStream(Http2Stream):
     """One HTTP/2 request: receives the body, runs the handler in a task and sends the response."""
 
+    _connection: RestConnection
+
     __slots__ = ("_body", "_handle", "_head", "_link", "_task", "connection")
 
     def __init__(self, connection: RestConnection, stream_id: int, head: ParsedHeaders, handle: RestHandler) -> None:
