@@ -93,12 +93,3 @@ def preferred_terms(pod: JsonObject) -> list[JsonObject]:
     """Return the weighted terms of a pod's preferred node affinity."""
     affinity = ((pod.get("spec") or {}).get("affinity") or {}).get("nodeAffinity") or {}
     return affinity.get(PREFERRED_FIELD) or []
-
-
-def preferred_affinity_score(pod: JsonObject, labels: Mapping[str, str], name: str) -> int:
-    """Return the total weight of the pod's preferred node affinity terms that the node matches."""
-    return sum(
-        int(term.get("weight", 0))
-        for term in preferred_terms(pod)
-        if term_matches(term.get("preference") or {}, labels, name)
-    )

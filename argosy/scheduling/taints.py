@@ -53,11 +53,6 @@ def first_untolerated(
     return None
 
 
-def count_untolerated_preferences(taints: Iterable[JsonObject], tolerations: Sequence[JsonObject]) -> int:
-    """Return the number of PreferNoSchedule taints that are not tolerated."""
-    return sum(taint.get("effect") == PREFER_NO_SCHEDULE and not is_tolerated(taint, tolerations) for taint in taints)
-
-
 def tolerates_unschedulable(tolerations: Sequence[JsonObject]) -> bool:
     """Return whether the tolerations allow a pod on a cordoned node."""
     return is_tolerated({"key": UNSCHEDULABLE, "effect": NO_SCHEDULE}, tolerations)

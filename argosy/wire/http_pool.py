@@ -39,11 +39,6 @@ class PooledHttpClient(StreamHttpClient):
         self._idle: dict[Target, list[_IdleConnection]] = {}
         self._count = 0
 
-    @property
-    def idle_count(self) -> int:
-        """The number of idle connections in the pool."""
-        return self._count
-
     async def _open_request(self, target: Target, request: Request, url: Url) -> http1.Response:
         headers = (*request.headers.items(), *request.repeated_headers)
         return await self.open(target, request.method, url.path, headers, request.body, is_repeatable=True)

@@ -115,12 +115,6 @@ def render_pages() -> dict[Path, str]:
     return {OUTPUT_PATH: "\n\n".join(index) + "\n", **pages}
 
 
-def public_entries(module: str) -> Iterator[ApiEntry]:
-    """Yield each name in a module's `__all__`, followed by its members. pytest's hooks are left out."""
-    for name in _public_names(module):
-        yield from _entries(module, name)
-
-
 def _index_row(subject: Subject, names: list[str]) -> str:
     page = f"{SUBJECTS_DIRECTORY.name}/{subject.stem}.md"
     links: dict[str, str] = {}

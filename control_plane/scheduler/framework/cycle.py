@@ -97,11 +97,6 @@ class Placement:
     chosen_index: int = 0
     """The chosen node's index in `feasible_rows` and in each array of `plugin_scores`."""
 
-    @property
-    def chosen_scores(self) -> dict[str, int]:
-        """The weighted score that each score plugin gave to the chosen node, by plugin name."""
-        return self._scores(self.chosen_index)
-
     def top_scored_nodes(self, limit: int) -> list[tuple[int, dict[str, int]]]:
         """Return up to `limit` of the best nodes as (index in the cluster snapshot, score by plugin name).
 

@@ -150,15 +150,6 @@ def call_with_containerd(
         )
 
 
-def known_archives(layout: Layout) -> list[str]:
-    """Return the paths of a cluster's image archives: that of the built-in images, then those loaded by users, oldest
-    first.
-    """
-    from argosy.deploy.images import archives
-
-    return [builtin_archive_path(layout), *archives.list_saved_archives(layout.loaded_images_dir)]
-
-
 def load_images(
     layout: Layout,
     archives: Sequence[str],

@@ -131,12 +131,7 @@ class ReferenceScheduler:
     def scores(self, pod: JsonObject, names: list[str], default: selectors.Selector) -> dict[str, int]:
         parts = [
             (3, self._normalize({n: self._untolerated_preferences(pod, n) for n in names}, reverse=True)),
-            (
-                2,
-                self._normalize(
-                    {n: node_affinity.preferred_affinity_score(pod, meta.labels(self.nodes[n]), n) for n in names}
-                ),
-            ),
+            (2, self._normalize({n: self._preferred_affinity(pod, n) for n in names})),
             (2, self._spread(pod, names, default)),
             (2, self._pod_affinity_scores(pod, names)),
             (1, {n: self._least(pod, n) for n in names}),
@@ -146,7 +141,15 @@ class ReferenceScheduler:
 
     def _untolerated_preferences(self, pod: JsonObject, name: str) -> int:
         listed = meta.spec(self.nodes[name]).get("taints") or []
-        return taints.count_untolerated_preferences(listed, meta.spec(pod).get("tolerations") or [])
+        preferences = [taint for taint in listed if taint.get("effect") == taints.PREFER_NO_SCHEDULE]
+        return sum(not taints.is_tolerated(taint, meta.spec(pod).get("tolerations") or []) for taint in preferences)
+
+    def _preferred_affinity(self, pod: JsonObject, name: str) -> int:
+        return sum(
+            int(term.get("weight", 0))
+            for term in node_affinity.preferred_terms(pod)
+            if node_affinity.term_matches(term.get("preference") or {}, meta.labels(self.nodes[name]), name)
+        )
 
     def _normalize(self, raw: dict[str, int], reverse: bool = False) -> dict[str, int]:
         top = max(raw.values(), default=0)

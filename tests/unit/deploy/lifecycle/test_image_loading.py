@@ -7,19 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.images import archives, builtin
+from argosy.deploy.images import builtin
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.lifecycle.launch import LaunchError
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-
-
-def test_a_new_node_gets_what_was_loaded(tmp_path: Path, layout: Layout) -> None:
-    assert image_loading.known_archives(layout) == [image_loading.builtin_archive_path(layout)]
-    (tmp_path / "image").write_bytes(b"as a tar file has it")
-    kept = archives.save_archive(f"{tmp_path}/image", layout.loaded_images_dir)
-    assert image_loading.known_archives(layout) == [image_loading.builtin_archive_path(layout), kept]
 
 
 @pytest.mark.parametrize(

@@ -51,9 +51,9 @@ async def test_service_is_dialed_at_its_endpoints_and_the_connection_is_reused(a
         assert (first.method, first.path) == ("POST", "/check?timeout=10s")
         assert first.headers["host"] == f"{WEBHOOK_HOST}:443"
         assert first.headers["content-type"] == "application/json"
-        assert (server.connections, http.idle_count) == (1, 1)
+        assert (server.connections, http._count) == (1, 1)
         await http.close()
-        assert http.idle_count == 0
+        assert http._count == 0
 
 
 @scene("with_api")
@@ -68,7 +68,7 @@ async def test_concurrent_calls_each_get_their_own_response(api, *, tmp_path) ->
         for _ in range(2):
             asked = [client.post(service_client_config(server), {"n": number}, timeout_s=10) for number in range(30)]
             assert await asyncio.gather(*asked) == [{"n": number} for number in range(30)]
-        assert http.idle_count == 16
+        assert http._count == 16
         await http.close()
 
 
@@ -178,7 +178,7 @@ async def test_malformed_response_is_a_descriptive_error(api, *, tmp_path, answe
         assert GARBAGE[answer] in await call_error_message(
             client, service_client_config(server), 5.0, max_response_bytes=200_000
         )
-        assert http.idle_count == 0
+        assert http._count == 0
 
 
 @scene("with_api")

@@ -6,7 +6,6 @@ from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.host import SeededRng
 from argosy.objects.types import JsonObject
-from argosy.scheduling import fit
 from tests.unit.control_plane.scheduler.framework.test_plugins import HOST, TAINTS, ZONE
 from tests.unit.control_plane.scheduler.world import node, pod
 
@@ -98,17 +97,3 @@ def test_score_ties_are_broken_randomly() -> None:
 
     assert runs(1) == runs(1)
     assert set(runs(1)) == {"n0", "n1", "n2", "n3"}
-
-
-def test_kubelet_admission_check_lists_why_a_pod_does_not_fit() -> None:
-    small = node("n", cpu="1", pods=2, labels={"disk": "1"}, taints=[TAINTS[1]])
-    claim = [{"containerPort": 80, "hostPort": 80}]
-    wanted = pod("p", "2", nodeSelector={"disk": "2"}, ports=claim)
-    assert fit.fit_failure_reasons(wanted, small, [pod("q", ports=claim), pod("r")]) == [
-        fit.REASON_NODE_AFFINITY,
-        "node(s) had untolerated taint(s)",
-        fit.REASON_NODE_PORTS,
-        "Too many pods",
-        "Insufficient cpu",
-    ]
-    assert fit.fit_failure_reasons(pod("p", tolerations=[{"operator": "Exists"}]), small, []) == []

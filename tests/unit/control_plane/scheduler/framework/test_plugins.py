@@ -193,7 +193,8 @@ def test_image_locality_prefers_nodes_with_the_image() -> None:
     decision = cycle.select_node(info, snapshot, default_profile(), SeededRng(1))
     assert isinstance(decision, cycle.Placement)
     assert decision.node_name == "n1"
-    assert decision.chosen_scores["ImageLocality"] > 0
+    ((_, scores),) = decision.top_scored_nodes(1)
+    assert scores["ImageLocality"] > 0
     for comes, goes in (("n2", "n1"), ("n0", "n2")):
         snapshot.put_node(node(comes, images=[big]))
         assert snapshot.image_bytes("app:2")[snapshot.rows[comes]] == big["sizeBytes"]
