@@ -13,7 +13,7 @@ from argosy.simulation.core import virtual
 from tests.scene import scene, virtual_time
 from tests.soak import SOAKING
 from tests.unit.etcd.changing_cluster import ReconfigurableCluster
-from tests.unit.etcd.sim_cluster import NAMES, Cluster, get, put, start_cluster
+from tests.unit.etcd.sim_cluster import NAMES, Cluster, start_cluster
 
 FIVE = ("m1", "m2", "m3", "m4", "m5")
 
@@ -63,34 +63,6 @@ async def test_follower_that_is_cut_from_the_leader_reports_no_leader() -> None:
     cluster.network.partition(cluster.leader(), follower)
     await asyncio.sleep(2)
     assert cluster.members[follower].status_errors() == ["etcdserver: no leader"]
-    await cluster.close()
-
-
-@scene(virtual_time)
-async def test_leader_that_is_heard_but_hears_nobody_is_replaced() -> None:
-    cluster, _ = await start_cluster()
-    others = followers(cluster)
-    for name in others:
-        cluster.network.partition(name, cluster.leader(), one_way=True)
-    await asyncio.sleep(3.5)
-    assert cluster.leader() in others
-    await cluster.close()
-
-
-@scene(virtual_time)
-async def test_member_with_a_higher_term_and_a_shorter_log_rejoins() -> None:
-    cluster, client = await start_cluster()
-    leader = cluster.leader()
-    ahead, other = followers(cluster)
-    cluster.network.partition(ahead, leader)
-    cluster.network.partition(ahead, other)
-    cluster.members[ahead].raft._engine.elect_now()
-    await put(client, NAMES.index(leader), b"key")
-    await asyncio.sleep(10)  # the links close, which drops the vote requests
-    assert cluster.members[ahead].raft.term > cluster.members[leader].raft.term
-    cluster.network.heal()
-    await asyncio.wait_for(cluster.wait_for_convergence(), 10)
-    assert await get(client, NAMES.index(ahead), b"key") == [b"v"]
     await cluster.close()
 
 

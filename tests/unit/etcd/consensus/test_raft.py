@@ -1,4 +1,7 @@
-"""Tests for Raft's safety rules (docs/internals/raft.md) on one real member, whose peers the test plays."""
+"""Tests for Raft's safety rules (docs/internals/raft.md) on one real member, whose peers the test plays.
+
+Elections and snapshots are tested by the scripts of test_scripts.py.
+"""
 
 from __future__ import annotations
 
@@ -6,10 +9,8 @@ import asyncio
 from types import SimpleNamespace
 from typing import Any
 
-import pytest
-
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.messages import AppendEntries, InstallSnapshot, NextNodeIdx, RequestVote, ResponseVote
+from argosy.etcd.consensus.messages import AppendEntries, NextNodeIdx, RequestVote, ResponseVote
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.reads import LinearizableReads
 from argosy.etcd.consensus.syncobj import RaftCallbacks, RaftMembers, RaftStorage
@@ -35,13 +36,13 @@ class Member:
         self.applied: list[bytes] = []
         submit = LoopWriter(lambda: DISK_S).submit
         self.wal = Wal(self.disk, "/wal", 1, submit)
-        self.snapshots = SnapshotManager(self.disk, "/snapshots", 1, StateMachine(), submit)
+        snapshots = SnapshotManager(self.disk, "/snapshots", 1, StateMachine(), submit)
         links: Any = SimpleNamespace(send=self.send, send_deferred=self.send)
         self.raft = Raft(
             Host(VirtualClock(asyncio.get_running_loop()), SeededRng(1), self.disk),
             RaftMembers("a", list(voters), []),
             0.1,
-            RaftStorage(self.wal, self.snapshots, has_snapshot=False),
+            RaftStorage(self.wal, snapshots, has_snapshot=False),
             RaftCallbacks(self.applied.append, lambda change, *_: self.applied.append(change), lambda: None),
             links,
         )
@@ -87,29 +88,14 @@ async def follower(voters: str = "abc") -> Member:
     return member
 
 
-async def candidate(voters: str = "abc") -> Member:
-    """Return that follower as a candidate in term 3."""
-    member = await follower(voters)
-    assert RequestVote(3, 4, 2) in await member.receive("b", messages.TimeoutNow(2))
-    return member
-
-
 async def leader(voters: str = "abc") -> Member:
-    """Return that candidate as the leader, with its own uncommitted entry at index 5."""
-    member = await candidate(voters)
+    """Return that follower as the leader of term 3, with its own uncommitted entry at index 5."""
+    member = await follower(voters)
+    await member.receive("b", messages.TimeoutNow(2))
     for peer in voters[1:]:
         await member.receive(peer, ResponseVote(3))
     assert member.raft.is_leader and member.terms == [1, 2, 2, 3]
     return member
-
-
-@scene(virtual_time)
-async def test_one_vote_per_term() -> None:
-    member = await follower()
-    assert await member.receive("b", RequestVote(3, 4, 2)) == [ResponseVote(3)]
-    assert await member.receive("c", RequestVote(3, 4, 2)) == []
-    # A candidate counts messages rather than voters, so even the same vote must not be repeated.
-    assert await member.receive("b", RequestVote(3, 4, 2)) == []
 
 
 @scene(virtual_time)
@@ -121,42 +107,6 @@ async def test_vote_survives_a_power_cut() -> None:
     member = Member(disk=member.disk)
     assert await member.receive("c", RequestVote(3, 4, 2)) == []
     assert await member.receive("c", RequestVote(4, 4, 2)) == [ResponseVote(4)]
-
-
-@pytest.mark.parametrize(("index", "term", "is_granted"), [(9, 1, False), (3, 2, False), (4, 2, True), (2, 3, True)])
-@scene(virtual_time)
-async def test_vote_needs_an_up_to_date_log(*, index: int, term: int, is_granted: bool) -> None:
-    member = await follower()
-    assert await member.receive("c", RequestVote(4, index, term)) == ([ResponseVote(4)] if is_granted else [])
-
-
-@pytest.mark.parametrize(("index", "term", "is_granted"), [(9, 1, False), (3, 2, False), (4, 2, True), (2, 3, True)])
-@scene(virtual_time)
-async def test_pre_vote_needs_an_up_to_date_log(*, index: int, term: int, is_granted: bool) -> None:
-    member = await follower()
-    member.raft.on_disconnected("b")
-    sent = await member.receive("c", messages.RequestPreVote(4, index, term, 7))
-    assert sent == ([messages.ResponsePreVote(7)] if is_granted else [])
-
-
-@scene(virtual_time)
-async def test_election_needs_a_majority() -> None:
-    member = await candidate("abcd")
-    await member.receive("b", ResponseVote(3))
-    await member.receive("c", ResponseVote(2))
-    assert not member.raft.is_leader
-    await member.receive("d", ResponseVote(3))
-    assert member.raft.is_leader
-
-
-@pytest.mark.parametrize("newer", [RequestVote(4, 0, 0), AppendEntries(4, 1, [], 1, 0)])
-@scene(virtual_time)
-async def test_newer_term_wins(*, newer: messages.PeerMessage) -> None:
-    member = await leader()
-    await member.receive("b", AppendEntries(2, 5, [entry(5, 2)], 4, 2))
-    assert member.raft.is_leader and member.terms == [1, 2, 2, 3] and member.applied == []
-    await member.receive("c", newer)
-    assert not member.raft.is_leader and member.raft.term == 4
 
 
 @scene(virtual_time)
@@ -241,38 +191,3 @@ async def test_read_waits_for_a_commit_in_the_term() -> None:
     await member.settle()
     await member.acknowledge("b", 5)
     assert await read_index == 5
-
-
-async def send_snapshot(member: Member, *, index: int) -> None:
-    """Send a follower the snapshot of its own log up to `index`."""
-    source = await follower()
-    await source.receive("b", AppendEntries(2, index, [], 4, 2))
-    source.raft.request_snapshot()
-    await source.settle()
-    is_last = False
-    while not is_last:
-        chunk = source.snapshots.getTransmissionData("a")
-        assert chunk is not None
-        await member.receive("b", InstallSnapshot(2, index, chunk))
-        _, _, is_last = chunk
-
-
-@scene(virtual_time)
-async def test_snapshot_never_undoes_applied_entries() -> None:
-    member = await follower()
-    await member.receive("b", AppendEntries(2, 4, [], 4, 2))
-    await send_snapshot(member, index=3)
-    assert member.raft.applied_index == member.wal.last_index == 4
-    member.wal.drop_first(3)  # After a compaction, the log no longer shows that it covers the snapshot.
-    await send_snapshot(member, index=3)
-    assert member.raft.applied_index == member.wal.last_index == 4
-
-
-@scene(virtual_time)
-async def test_snapshot_keeps_acknowledged_entries() -> None:
-    """The leader may count the acknowledgement of entry 4 towards a commit, so that entry must stay."""
-    member = await follower()
-    await send_snapshot(member, index=3)
-    assert member.wal.last_index == 4
-    await member.receive("b", AppendEntries(2, 4, [entry(4, 2)], 3, 2))
-    assert member.raft.applied_index == 4
