@@ -24,10 +24,12 @@ import coverage
 import pytest
 
 from tests.mutation.mutants import Mutant, draw_sample
+from tests.mutation.sandbox import enter_sandbox
 from tests.termination import interrupt_on_termination
 
 SPARE_S = 30.0
 """A mutant hangs if its tests take this much longer than all tests did in the first run."""
+PYTEST_FLAGS = ("-x", "-o", "cache_dir=/tmp/pytest-cache")
 LIBRARIES = ("aiohttp.web", "cryptography.x509", "grpc", "hypothesis.strategies", "msgspec", "pydantic.main", "yaml")
 """These are imported once, before the children are forked."""
 
@@ -40,7 +42,7 @@ def run_with_coverage(paths: list[Path], tests: list[str], data_file: str) -> No
             tracer.switch_context(item.nodeid.partition("[")[0])
 
     with tracer.collect():
-        code = pytest.main(["-x", *tests], [Plugin()])
+        code = pytest.main([*PYTEST_FLAGS, *tests], [Plugin()])
     tracer.save()
     sys.exit(code)
 
@@ -64,7 +66,7 @@ def run_with_mutant(path: Path, source: str, tests: list[str]) -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
     # Most mutants fail the first file, and then the others need not be imported.
     for _, group in itertools.groupby(tests, file_of):
-        if code := pytest.main(["-x", "--tb=no", *group], [Plugin()]):
+        if code := pytest.main([*PYTEST_FLAGS, "--tb=no", *group], [Plugin()]):
             sys.exit(code)
 
 
@@ -107,6 +109,7 @@ def main() -> None:
     options = parser.parse_args()
     if missing := [str(source) for source in options.sources if not source.exists()]:
         parser.error(f"not found: {', '.join(missing)}")
+    enter_sandbox()
     files = (path for source in options.sources for path in (source.rglob("*.py") if source.is_dir() else [source]))
     paths = sorted({path.resolve() for path in files})
     sample = dict(enumerate(draw_sample(paths, options.count, options.seed), start=1))
