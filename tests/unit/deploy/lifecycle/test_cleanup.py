@@ -210,6 +210,7 @@ def test_a_node_with_the_users_mount_is_not_deleted(site: Layout, mount: Mount, 
     assert mounts.is_mount_point(site.node_dir("a") + place) and read_all(source) == {"file": b"data"}
 
 
+@pytest.mark.skipif(not os.path.exists("/dev/loop-control"), reason="needs loop devices")
 def test_a_members_own_disk_is_unmounted_and_deleted(site: Layout) -> None:
     require_root()
     directory = site.etcd_data_dir("etcd-1")
