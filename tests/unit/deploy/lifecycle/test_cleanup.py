@@ -21,7 +21,6 @@ from argosy.deploy.lifecycle.crash_safety.unfinished import ChangeTracker
 from argosy.deploy.linux import netns
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec import cluster, ownership
-from argosy.deploy.spec import layout as layout_module
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.shared_directory import create_state_dir
@@ -30,18 +29,6 @@ from argosy.host import RealRng
 from tests.programs import require_root
 
 Mount = Callable[..., Path]
-
-
-@pytest.fixture
-def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Layout:
-    """Return the layout of a cluster that does not exist yet, whose state root is a link to a path with a space."""
-    (tmp_path / "bïg disk").mkdir()
-    (tmp_path / "STATE_ROOT").symlink_to("bïg disk")
-    for name in ("STATE_ROOT", "RUN_ROOT", "LOGS_ROOT"):
-        monkeypatch.setattr(layout_module, name, str(tmp_path / name))
-        monkeypatch.setattr(cluster, name, str(tmp_path / name), raising=False)
-    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
-    return Layout("unit-" + RealRng().token(3).hex())
 
 
 @pytest.fixture

@@ -1,0 +1,117 @@
+"""Test which files `argosy restore` writes, keeps and removes, also when it fails or is repeated."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import socket
+from dataclasses import asdict, replace
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.lifecycle import launch
+from argosy.deploy.lifecycle.backup import archive, restore
+from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata
+from argosy.deploy.lifecycle.cleanup import CleanupError
+from argosy.deploy.spec import cluster, restore_marker
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.etcd.snapshot_file.contents import BadSnapshotFile
+from argosy.host import real_host
+from tests.unit.etcd import snapshot_files
+
+SAVED = ClusterConfig("original", api_only=True, stores=1, address="127.0.0.1")
+
+
+def write_backup(path: Path, config: ClusterConfig = SAVED, snapshot: bytes = b"") -> str:
+    """Write a backup with the key `precious`, or with this etcd snapshot, and return its path."""
+    if not snapshot:
+        snapshot_files.save(real_host().disk, f"{path}.db", snapshot_files.machine_with({b"precious": b"7"}))
+    about = BackupMetadata(archive.FORMAT_VERSION, archive.argosy_version(), config.name, False)
+    with archive.create(str(path), about) as writer:
+        writer.add_bytes(archive.CONFIG_FILE, json.dumps(asdict(config)).encode())
+        writer.add_bytes("pki/ca.key", path.name.encode())
+        writer.add_bytes(archive.ETCD_SNAPSHOT_FILE, snapshot or Path(f"{path}.db").read_bytes())
+    return str(path)
+
+
+def run_restore(path: str, layout: Layout, etcd_servers: str = "") -> ClusterConfig:
+    with launch.lock_cluster(layout), restore.open_backup(path, layout) as backup:
+        return restore.restore_files(backup, layout, etcd_servers)
+
+
+def read_key(layout: Layout) -> str:
+    return Path(layout.pki_dir, "ca.key").read_text()
+
+
+def test_a_backup_becomes_a_stopped_cluster_with_the_new_name(site: Layout, tmp_path: Path) -> None:
+    config = run_restore(write_backup(tmp_path / "first", replace(SAVED, in_memory=True)), site)
+    assert config == cluster.require_config(site)
+    assert (config.name, config.in_memory, read_key(site)) == (site.name, False, "first")
+    assert sorted(os.listdir(site.state_dir)) == ["cluster.json", "created.json", "pki", "restoring.json", "stores"]
+    (snapshot,) = Path(site.state_dir).glob("stores/*/snapshot/snapshot")
+    assert b"precious" in snapshot.read_bytes()
+
+
+def test_an_existing_cluster_is_never_overwritten(site: Layout, tmp_path: Path) -> None:
+    first, second = (write_backup(tmp_path / name) for name in ("first", "second"))
+    config = run_restore(first, site)
+    Path(site.state_dir, "written-since").touch()
+    with pytest.raises(BackupError, match="already exists"):
+        run_restore(second, site)
+    assert run_restore(first, site) == config  # This only lets the command finish the start.
+    restore.mark_restore_finished(site)
+    with pytest.raises(BackupError, match="already exists"):
+        run_restore(first, site)
+    assert read_key(site) == "first" and Path(site.state_dir, "written-since").exists()
+
+
+def test_files_that_are_not_a_clusters_stop_a_restore(site: Layout, tmp_path: Path) -> None:
+    os.makedirs(site.state_dir)
+    Path(site.state_dir, "notes.txt").touch()
+    with pytest.raises(CleanupError, match="not a cluster's"):
+        run_restore(write_backup(tmp_path / "first"), site)
+    assert os.listdir(site.state_dir) == ["notes.txt"]
+
+
+def test_a_restore_that_was_killed_starts_over_with_any_backup(site: Layout, tmp_path: Path) -> None:
+    run_restore(write_backup(tmp_path / "first"), site)
+    restore_marker.write_marker(site, replace(restore_marker.read_marker(site), has_all_files=False))
+    Path(site.pki_dir, "partial").touch()
+    run_restore(write_backup(tmp_path / "second"), site)
+    assert read_key(site) == "second" and os.listdir(site.pki_dir) == ["ca.key"]
+
+
+def test_a_failed_restore_leaves_nothing(site: Layout, tmp_path: Path) -> None:
+    with pytest.raises(BadSnapshotFile):
+        run_restore(write_backup(tmp_path / "first", snapshot=b"not a snapshot"), site)
+    assert not os.path.lexists(site.state_dir)
+
+
+@pytest.mark.parametrize("file", [None, "/some/file"])
+def test_a_disk_error_names_a_path(
+    site: Layout, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str | None
+) -> None:
+    def fail(_: str) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device", file)
+
+    path = write_backup(tmp_path / "first")
+    monkeypatch.setattr(restore.open_files, "sync_file_system", fail)
+    with pytest.raises(OSError, match="No space left") as raised:
+        run_restore(path, site)
+    assert raised.value.filename == (file or site.state_dir) and not os.path.lexists(site.state_dir)
+
+
+def test_etcd_servers_are_rejected_for_the_built_in_etcd(site: Layout, tmp_path: Path) -> None:
+    with pytest.raises(BackupError, match="built-in etcd"):
+        run_restore(write_backup(tmp_path / "first"), site, "http://127.0.0.1:2379")
+
+
+def test_the_original_port_is_kept_only_if_it_is_free(site: Layout, tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        path = write_backup(tmp_path / "first", replace(SAVED, port=port))
+        assert run_restore(path, Layout(f"{site.name}-beside")).port != port
+    assert run_restore(path, site).port == port
