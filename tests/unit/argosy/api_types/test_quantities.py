@@ -16,7 +16,8 @@ def template(size: str, volume_size: str = "1Gi"):
 
 def test_only_quantity_fields_are_compared_by_value() -> None:
     assert equal_by_value(template("1Gi"), template("1073741824", "1024Mi"), "core.PodTemplateSpec")
-    for other in (template("1G"), template("many"), {"spec": {"containers": []}}, {"spec": 1}, None):
+    malformed = ({"spec": {"containers": []}}, {"spec": {"containers": None}}, {"spec": 1}, None)
+    for other in (template("1G"), template("many"), *malformed):
         assert not equal_by_value(template("1Gi"), other, "core.PodTemplateSpec")
         assert not equal_by_value(other, template("1Gi"), "core.PodTemplateSpec")
     assert not equal_by_value({"env": [{"value": "1k"}]}, {"env": [{"value": "1000"}]}, "core.Container")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import json
 import os
@@ -15,11 +16,14 @@ from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import archive, restore
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata
 from argosy.deploy.lifecycle.cleanup import CleanupError
+from argosy.deploy.network.machine_network import HostAddressError
 from argosy.deploy.spec import cluster, restore_marker
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.etcd.snapshot_file.contents import BadSnapshotFile
 from argosy.host import real_host
+from tests.ports import free_ports
 from tests.unit.etcd import snapshot_files
 
 SAVED = ClusterConfig("original", api_only=True, stores=1, address="127.0.0.1")
@@ -115,3 +119,32 @@ def test_the_original_port_is_kept_only_if_it_is_free(site: Layout, tmp_path: Pa
         path = write_backup(tmp_path / "first", replace(SAVED, port=port))
         assert run_restore(path, Layout(f"{site.name}-beside")).port != port
     assert run_restore(path, site).port == port
+
+
+def test_the_registry_keeps_its_port_beside_published_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The restored pods' image names contain that port."""
+    monkeypatch.setattr(restore.local_registry, "check_installed", lambda: None)
+    published, registry = free_ports(2)
+    saved = replace(SAVED, port_mappings=(PortMapping(published, 80),), local_registry_port=registry)
+    assert restore._free_registry_port(saved) == registry
+
+
+def test_the_search_for_a_free_port_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(restore, "MAX_PORT_ATTEMPTS", 2)
+    (port,) = free_ports(1)
+    with pytest.raises(BackupError, match="nor one of the next 2 is free"):
+        restore.move_to_free_ports((PortMapping(port, 80),) * 3)
+
+
+@pytest.mark.parametrize("is_virtual", [True, False])
+def test_only_a_virtual_ip_must_be_in_this_machines_subnet(
+    site: Layout, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_virtual: bool
+) -> None:
+    def reject(*_: str) -> None:
+        raise HostAddressError("not in this machine's subnet")
+
+    monkeypatch.setattr(restore, "VirtualIp", reject)
+    saved = replace(SAVED, endpoint=ControlPlaneEndpoint("127.0.0.1", free_ports(1)[0], is_virtual))
+    with pytest.raises(HostAddressError, match="subnet") if is_virtual else contextlib.nullcontext():
+        run_restore(write_backup(tmp_path / "first", saved), site)
+    assert os.path.exists(site.config_file) != is_virtual

@@ -111,6 +111,54 @@ def test_a_cluster_without_a_valid_configuration_keeps_its_data(
     assert read_all(site.state_dir) == ({} if is_recorded else before)
 
 
+def test_a_run_directory_with_other_files_stops_a_new_cluster(site: Layout) -> None:
+    put(site.run_dir, "mine.pid")
+    with pytest.raises(CleanupError, match=f"{site.run_dir} has files that are not a cluster's"):
+        make_room(site)
+
+
+def test_only_the_owner_can_use_the_record(site: Layout) -> None:
+    create(site)
+    assert os.stat(f"{site.state_dir}/{ownership.CREATED}").st_mode & 0o777 == 0o600
+
+
+@contextlib.contextmanager
+def run_shell(*arguments: str) -> Iterator[int]:
+    """Run an idle shell with these words on its command line, and yield its PID."""
+    command = ["sh", "-c", "echo; read _", *arguments]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
+        yield process.pid
+
+
+@pytest.mark.parametrize("uid", [0, 1000])
+def test_a_process_is_the_clusters_only_if_it_runs_and_logs_to_its_directory(
+    site: Layout, monkeypatch: pytest.MonkeyPatch, uid: int
+) -> None:
+    require_root()
+    monkeypatch.setattr(os, "geteuid", lambda: uid)
+    with run_shell("--log-file", f"{site.log_dir}-2/a.log"), subprocess.Popen(["true"]) as zombie:
+        os.waitid(os.P_PID, zombie.pid, os.WEXITED | os.WNOWAIT)
+        with run_shell("--log-file", f"{site.log_dir}/a.log") as pid:
+            assert cleanup.find_cluster_pids(site) == [pid]
+            # Root also finds processes by their cgroup, so there it takes more.
+            assert cleanup.has_any_remains(site) == bool(uid)
+
+
+@pytest.mark.parametrize(
+    ("line", "is_ours"),
+    [(["python", "-m", "argosy.etcd"], True), (["/bin/slirp4netns"], True), (["bash"], False), (["vi"], False)],
+)
+def test_a_cgroup_of_the_same_name_is_the_clusters_only_if_argosy_runs_in_it(
+    site: Layout, monkeypatch: pytest.MonkeyPatch, line: list[str], is_ours: bool
+) -> None:
+    require_root()
+    with run_shell() as pid:
+        monkeypatch.setattr(cleanup.cgroups, "list_pids", lambda _: [pid])
+        monkeypatch.setattr(cleanup.children, "read_command_line", lambda _: line)
+        assert cleanup.has_any_remains(site) == is_ours
+
+
 def test_a_copy_of_a_cluster_under_another_name_is_not_that_names_cluster(site: Layout) -> None:
     create(site)
     copy = Layout(f"{site.name}-copy")

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from argosy.etcd.consensus import data_check, raft_guard
+from argosy.etcd.consensus import data_check, messages, raft_guard
 from argosy.etcd.member import Member
 from argosy.etcd.state import hashing
 from argosy.etcd.state.key_version import KeyVersion
@@ -135,11 +135,8 @@ async def test_empty_majority_that_an_earlier_release_left_is_found_at_startup(
     await cluster.close()
 
 
-@scene(virtual_time)
-async def test_learner_that_differs_is_not_promoted_and_raises_no_alarm(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(raft_guard, "skips_restored_data", lambda _: False)
-    cluster = snapshot_files.start_restored_cluster({b"precious": b"7"})
-    operator = Operator(cluster, "operator")
+async def add_learner(cluster: ReconfigurableCluster, operator: Operator) -> bytes:
+    """Start m2 as a learner, and return the request that promotes it."""
     await operator.members()
     await operator.try_call(
         "MemberAdd", pb.MemberAddRequest(peerURLs=["http://m2:2380"], isLearner=True).SerializeToString()
@@ -147,7 +144,54 @@ async def test_learner_that_differs_is_not_promoted_and_raises_no_alarm(*, monke
     cluster.initial_clusters["m2"] = ("m1", "m2")
     cluster.boot("m2")
     await cluster.wait_for_agreement(2)
-    promotion = pb.MemberPromoteRequest(ID=cluster.members["m2"].state_machine.member_id).SerializeToString()
+    return pb.MemberPromoteRequest(ID=cluster.members["m2"].state_machine.member_id).SerializeToString()
+
+
+@scene(virtual_time)
+async def test_learner_that_sends_no_digest_is_not_promoted(*, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(data_check, "DIGEST_TIMEOUT_S", data_check.PROMOTION_WAIT_S / 2)
+    cluster = snapshot_files.start_restored_cluster({b"precious": b"7"})
+    operator = Operator(cluster, "operator")
+    promotion = await add_learner(cluster, operator)
+    cluster.members["m2"]._data_check.on_alarm_applied = lambda _: None
+    with pytest.raises(RpcError, match="in sync with leader"):
+        await operator.channel("m1").unary(f"{CLUSTER}/MemberPromote", promotion, timeout_s=20)
+    assert cluster.members["m2"].is_learner()
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_follower_checks_when_it_starts_even_if_it_has_only_one_peer() -> None:
+    cluster = ReconfigurableCluster(1, NAMES[:2])
+    await cluster.wait_for_agreement(2)
+    leader = cluster.leader()
+    (follower,) = set(cluster.members) - {leader}
+    await put(Client(cluster, "client"), 0, b"k")
+    await assert_no_alarm(cluster, 10)
+    change_value(cluster.members[leader], b"k")
+    await cluster.kill(follower)
+    cluster.boot(follower)
+    await wait_for_alarm(cluster, 5)
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_only_the_leader_repeats_the_check_and_once_in_a_period() -> None:
+    cluster, _ = await start_cluster()
+    await asyncio.sleep(10)
+    sent, last_index = cluster.record_messages(), cluster.members["m1"].raft.applied_index
+    await asyncio.sleep(2 * data_check.CHECK_PERIOD_S)
+    indexes = [message.index for _, _, message in sent if isinstance(message, messages.DataDigest)]
+    assert indexes == [last_index + 1] * 2 + [last_index + 2] * 2, "two markers, each hashed by two followers"
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_learner_that_differs_is_not_promoted_and_raises_no_alarm(*, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(raft_guard, "skips_restored_data", lambda _: False)
+    cluster = snapshot_files.start_restored_cluster({b"precious": b"7"})
+    operator = Operator(cluster, "operator")
+    promotion = await add_learner(cluster, operator)
     with pytest.raises(RpcError, match=r"revision 1 with 0 keys .* the leader has revision 2 with 1 keys") as caught:
         await operator.channel("m1").unary(f"{CLUSTER}/MemberPromote", promotion, timeout_s=20)
     assert caught.value.code == Code.DATA_LOSS

@@ -10,7 +10,7 @@ from argosy.etcd import errors
 from argosy.etcd.config import Config
 from argosy.etcd.snapshot_file import auth_buckets, buckets
 from argosy.etcd.snapshot_file.contents import BadSnapshotFile
-from argosy.etcd.snapshot_file.restore import restore_data_dir
+from argosy.etcd.snapshot_file.restore import MAX_INITIAL_REVISION, restore_data_dir
 from argosy.etcd.state.machine import DIVERGENCE_ALARM, CommandKind, StateMachine
 from argosy.etcd.storage import snapshot
 from argosy.pb import etcd_pb2 as pb
@@ -177,7 +177,7 @@ def test_skip_hash_check_accepts_a_file_without_a_hash() -> None:
     assert restore_machine(disk, skip_hash_check=True).history.revision == 6
 
 
-@pytest.mark.parametrize("bump_revision", [-1, 1 << 63])
+@pytest.mark.parametrize("bump_revision", [-1, MAX_INITIAL_REVISION - 5, 1 << 63])
 def test_out_of_range_bump_revision_is_rejected(bump_revision: int) -> None:
     disk = SimDisk()
     snapshot_files.save(disk, "/f", sample_machine())

@@ -5,14 +5,17 @@ from collections.abc import Callable
 
 import pytest
 
-from argosy.control_plane.apiserver.state.storage.at_most_once import AtMostOnceWriter
+from argosy.control_plane.apiserver.state.storage.at_most_once import AtMostOnceWriter, CompareFailed
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags
 from argosy.etcd.local import InProcessEtcd
+from argosy.etcd.state import watch_hub
+from argosy.etcd.state.machine import CommandKind
 from argosy.host import SeededRng
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.simulation.core.virtual import virtual_host
+from argosy.wire import memory
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Code, Methods, RpcError
 from tests.scene import scene, virtual_time
@@ -53,6 +56,16 @@ class LossyEtcd:
     def _watch(self, requests, call):
         return self._methods.stream[WATCH](requests, call)
 
+    def put_as_other_client(self, values: dict[bytes, bytes]) -> None:
+        puts = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=value)) for key, value in values.items()]
+        self.local.apply(CommandKind.TXN, pb.TxnRequest(success=puts).SerializeToString())
+
+    async def delete(self, key: bytes, revision: int) -> int:
+        request = pb.TxnRequest()
+        request.compare.add(key=key, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=revision)
+        request.success.add(request_delete_range=pb.DeleteRangeRequest(key=key))
+        return await self.writer.commit(request, requires_absence=False)
+
     async def put(self, key: bytes, value: bytes, revision: int = 0) -> int:
         """Write a key if it has this revision, or create it if that is 0."""
         request = pb.TxnRequest()
@@ -72,3 +85,22 @@ async def test_outcome_is_unknown_if_etcd_was_restored_meanwhile() -> None:
         await etcd.put(KEY, b"{}")
     assert raised.value.code == 504
     assert KEY in etcd.local.state_machine.history.current
+
+
+@scene(virtual_time)
+async def test_another_clients_update_is_not_taken_for_the_lost_deletion() -> None:
+    etcd = await LossyEtcd().serve()
+    revision = await etcd.put(KEY, b"first")
+    etcd.loses_response, etcd.before_write = True, lambda: etcd.put_as_other_client({KEY: b"second"})
+    with pytest.raises(CompareFailed):
+        await etcd.delete(KEY, revision)
+
+
+@scene(virtual_time)
+async def test_write_is_found_behind_a_revision_that_exceeds_a_message(*, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(watch_hub, "CHUNK_BYTES", 1000)
+    monkeypatch.setattr(memory, "MAX_MESSAGE_BYTES", 5000)
+    etcd = await LossyEtcd().serve()
+    large = {b"/registry/other/%d" % number: bytes(900) for number in range(10)}
+    etcd.loses_response, etcd.before_write = True, lambda: etcd.put_as_other_client(large)
+    assert await etcd.put(KEY, b"{}") == etcd.local.state_machine.history.current[KEY].mod_revision
