@@ -11,7 +11,7 @@ from argosy.etcd.consensus.pre_vote import PreVote
 from argosy.host import SeededRng
 from argosy.simulation.core import virtual
 from tests.scene import scene, virtual_time
-from tests.soak import SOAKING
+from tests.soak import choose_seeds
 from tests.unit.etcd.changing_cluster import ReconfigurableCluster
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, start_cluster
 
@@ -45,7 +45,7 @@ async def count_elections_under_cuts(seed: int, names: tuple[str, ...]) -> int:
 
 @pytest.mark.seeds
 @pytest.mark.parametrize("names", [NAMES, FIVE], ids=len)
-@pytest.mark.parametrize("seed", range(100 if SOAKING else 2))
+@pytest.mark.parametrize("seed", choose_seeds(100, otherwise=2))
 def test_leader_that_reaches_a_majority_stays_leader(seed: int, names: tuple[str, ...]) -> None:
     assert virtual.run(count_elections_under_cuts(seed, names)) == 0
 
