@@ -1,8 +1,11 @@
 """Compiles the methods of Argosy's dataclasses when they are first used, to speed up the start of its programs.
 
-Before Python 3.13, `dataclasses` runs the compiler up to six times for each class. That is a quarter of the time that
-a cluster spends on imports, and most of the methods are never called. There is no public hook, so this wraps a
-private function, which the affected versions no longer change. Programs that only import the SDK are left alone.
+Before Python 3.13, `dataclasses` runs the compiler up to six times for each class, and most of the methods are never
+called. There is no public hook, so this wraps a private function, which the affected versions no longer change.
+Programs that only import the SDK are left alone.
+
+On Python 3.11, it saves 10 % of the CPU time that a process needs to start and import the API server (the median of
+seven alternating pairs of runs).
 """
 
 from __future__ import annotations
