@@ -145,6 +145,8 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
         return [*blocking, *references.find_missing_references(snapshot, pod)]
     if beyond := pod_network.find_unsupported_kernel_feature(snapshot, pod):
         return beyond
+    if blocked := _find_blocked_restart(snapshot, pod):
+        return [blocked]
     containers = build_container_diagnosers(snapshot, pod)
     found = [finding for each in containers if (finding := _diagnose_container(each))]
     is_held = any(each.waiting.get("reason") == "CreateContainerConfigError" for each in containers)
@@ -236,20 +238,29 @@ def _failed_by_kubelet(snapshot: Snapshot, pod: JsonObject) -> Finding:
     )
 
 
+def _set_up_finding(snapshot: Snapshot, pod: JsonObject, event: JsonObject) -> Finding:
+    reason, said = event["reason"], (str(event.get("message") or ""),)
+    cause = "a volume cannot be mounted" if reason in _MOUNT else f"its node cannot set it up: {reason}"
+    next_step = ("compare the error with its spec", kubectl_command(snapshot, "describe", pod))
+    return Finding(FindingReason.CANNOT_START, format_object_name(pod), cause, said, *next_step)
+
+
+def _find_blocked_restart(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
+    """Return why a pod whose containers have all ended, as with its node, cannot be set up again."""
+    ended = [get_container_state(each, "terminated") for each in _statuses(pod)]
+    events = snapshot.events_for(pod, *_MOUNT, *_SANDBOX)
+    if is_finished(pod) or not events or not ended or None in ended:
+        return None
+    since = max(snapshot.now - SLOW_START_S, *(to_unix_seconds(each.get("finishedAt")) for each in ended if each))
+    is_current = to_unix_seconds(events[-1].get("lastTimestamp") or events[-1].get("eventTime")) >= since
+    return _set_up_finding(snapshot, pod, events[-1]) if is_current else None
+
+
 def _fallback_finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
     """Explain an unhealthy pod whose container statuses show no problem."""
     describe = kubectl_command(snapshot, "describe", pod)
     if meta.status(pod).get("phase", "Pending") == "Pending" and (events := snapshot.events_for(pod, *_SET_UP)):
-        reason, said = events[-1]["reason"], (str(events[-1].get("message") or ""),)
-        cause = "a volume cannot be mounted" if reason in _MOUNT else f"its node cannot set it up: {reason}"
-        return Finding(
-            FindingReason.CANNOT_START,
-            format_object_name(pod),
-            cause,
-            said,
-            "compare the error with its spec",
-            describe,
-        )
+        return _set_up_finding(snapshot, pod, events[-1])
     if conditions.is_true(pod, "ContainersReady"):
         for gate in meta.spec(pod).get("readinessGates") or ():
             if not conditions.is_true(pod, name := gate.get("conditionType", "")):

@@ -234,3 +234,17 @@ def test_sidecar_that_outlives_the_main_container_keeps_the_pod_from_finishing()
 def test_pod_that_has_been_unready_for_minutes_is_not_called_starting() -> None:
     stuck = pod(state=waiting_status("ContainerCreating"), metadata={"creationTimestamp": timestamp_ago(660)})
     assert explain_first(stuck).findings[0].cause == "it is not ready, and no rule explains why"
+
+
+@pytest.mark.parametrize(
+    ("reason", "age_s", "cause"),
+    [
+        ("FailedMount", 2, "a volume cannot be mounted"),
+        ("FailedCreatePodSandBox", 2, "its node cannot set it up"),
+        ("FailedMount", 60, "container app crashes"),
+    ],
+)
+def test_failed_set_up_after_the_containers_ended_is_the_cause(reason: str, age_s: float, cause: str) -> None:
+    lost = pod(state={"state": terminated_state(137, "ContainerStatusUnknown")})
+    (finding,) = explain_first(lost, event(lost, reason, "path does not exist", age_s)).findings
+    assert finding.cause.startswith(cause)
