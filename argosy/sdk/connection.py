@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import json
 import os
 import re
 import sys
@@ -31,9 +32,20 @@ class ClusterAccess:
     """The name of the cluster, if it is on this machine."""
 
 
+def _is_only_a_node(name: str) -> bool:
+    try:
+        return bool(json.loads((well_known.cluster_state_dir(name) / "cluster.json").read_bytes())["api_servers"])
+    except (OSError, ValueError, KeyError, TypeError):
+        return False
+
+
 def local_cluster_access(name: str) -> ClusterAccess:
     """Return admin access to a local cluster. Raises ApiError 503 if it is not running, or PermissionError."""
     sockets = well_known.api_sockets(name)
+    if not sockets and _is_only_a_node(name):
+        raise errors.unavailable(
+            f"this machine is only a node of cluster {name!r}; use a control plane, or a kubeconfig exported there"
+        )
     if not sockets:
         raise errors.unavailable(
             f"cluster {name!r} is not running on this machine; start it with `argosy "

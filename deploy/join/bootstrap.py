@@ -90,7 +90,10 @@ class _Api:
         except ValueError:
             found = {}
         if response.status == 401:
-            raise JoinError("the token is unknown or has expired; create another with `argosy token create`")
+            raise JoinError(
+                "the token is unknown or has expired; create another with `argosy token create`, and add --server "
+                "for a control plane"
+            )
         if response.status >= 300:
             message = found.get("message") if isinstance(found, dict) else ""
             raise JoinError(f"{method} {path}: {message or f'HTTP status {response.status}'}")

@@ -67,6 +67,10 @@ def start_processes(
     for note in notes:
         print(note)
     if not running:
+        if config.endpoint is not None:
+            from argosy.deploy.lifecycle.store import stale_plane
+
+            stale_plane.check_still_member(layout, config)
         published_ports.check_ports_before_start(layout, config)
         with progress.step(f"{_describe_components(config)} start", to="start the components"):
             transitions.start_supervisor(layout, prestarted)
@@ -241,8 +245,7 @@ async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> None:
         shown = ", ".join(late[:3]) + (" and others" if late[3:] else "")
         print(
             f"Note: these pods are not running again yet: {shown}. Run `argosy why "
-            f"-A{cluster_name_flag(layout.name)}` to "
-            "see why."
+            f"-A{cluster_name_flag(layout.name)}` on a control plane to see why."
         )
 
 

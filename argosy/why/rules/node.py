@@ -66,7 +66,8 @@ def explain_node_down(snapshot: Snapshot, name: str) -> Finding | None:
 
 def _build_lost_finding(snapshot: Snapshot, name: str, cause: str, evidence: tuple[str, ...]) -> Finding:
     advice = (
-        f"check whether it crashed or is unreachable; `{snapshot.argosy_command('node', 'start', name)}` restarts it"
+        f"check whether it crashed or is unreachable; `{snapshot.argosy_command('node', 'start', name)}` restarts "
+        "it, unless it is another machine"
     )
     subject = format_kind_name("Node", name)
     return Finding(FindingReason.NODE, subject, cause, evidence, advice, snapshot.argosy_command("status"))

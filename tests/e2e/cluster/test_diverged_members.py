@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
+import msgspec
 import pytest
 
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.layout import Layout
+from argosy.etcd.state.key_version import KeyVersion
+from argosy.etcd.storage import snapshot
+from argosy.host import real_host
 from argosy.testing import Cluster, CommandFailed, run
 from tests.e2e import clients
 from tests.e2e.cluster.test_backup import make_restore_target
@@ -30,6 +36,16 @@ app.run()
 def drop_restored_data(layout: Layout, member: str) -> None:
     """Leave a stopped member with the log but not the snapshot, like one that joined under an earlier release."""
     Path(disks.etcd_data_dir(layout, member), "snapshot", "snapshot").unlink()
+
+
+def drop_key(layout: Layout, member: str, key: bytes) -> None:
+    """Remove a key from a stopped member's snapshot."""
+    path, disk = f"{disks.etcd_data_dir(layout, member)}/snapshot/snapshot", real_host().disk
+    with contextlib.closing(disk.open(path)) as file:
+        frames = snapshot._frames(path, file)
+        header = msgspec.msgpack.decode(next(frames), type=snapshot.SnapshotHeader)
+        kept = [item for item in snapshot._versions(path, frames) if KeyVersion.decode(item).key != key]
+    snapshot.write_snapshot(disk, path, header, SimpleNamespace(versions=lambda: kept))
 
 
 def fail(cluster: Cluster, command: str, *arguments: str) -> str:
@@ -89,9 +105,10 @@ def test_control_plane_with_another_copy_is_removed_and_joins_again(tmp_path: Pa
             first.argosy(*line)
         second.argosy(*create_join_arguments(first, "--server"))
         second.argosy("stop")
-        drop_restored_data(second.layout, "etcd-2")
+        drop_key(second.layout, "etcd-2", b"/registry/configmaps/default/precious")
 
-        assert COPIES.search(second.argosy_expecting_error("start"))
+        counts = re.findall(r"etcd-\d: revision \d+, (\d+) keys", second.argosy_expecting_error("start"))
+        assert int(counts[0]) == int(counts[1]) + 1
         assert "may be the one to keep" in first.argosy_expecting_error("down")
         assert "on the machine of etcd-1" in second.argosy_expecting_error("store", "keep", "etcd-1")
         assert f"{second.ip} is no longer a control plane" in first.argosy("store", "keep", "etcd-1")

@@ -22,7 +22,7 @@ from argosy.deploy.spec.cluster import require_config
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from tests.e2e import clients
-from tests.e2e.machines import Machine, create_machines
+from tests.e2e.machines import ARGOSY, Machine, create_machines
 from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments, wait_for_endpoints
 from tests.stored import PLANES, extract_archive, write_planes
 from tests.stored.reservation import lock_name
@@ -177,3 +177,22 @@ def test_control_planes_start_from_archived_state(machines: list[Machine], archi
         assert machine.run(clients.newest_kubectl(), "get", "secret", write_planes.KEPT).returncode == 0
     report = json.loads(machines[0].argosy("status", "-o", "json"))
     assert [item["has_virtual_ip"] for item in report["control_planes"]].count(True) == 1
+
+
+def test_old_control_plane_does_not_start_beside_its_restored_cluster(
+    machines: list[Machine], tmp_path: Path
+) -> None:
+    old, new, node = machines
+    old.argosy("server", "--virtual-ip", VIRTUAL_IP)
+    node.argosy(*create_join_arguments(old), "--node-name", "node")
+    why = node.run(*ARGOSY, "why", "--name", node.name, check=False)
+    assert "this machine is only a node" in why.stderr
+    old.argosy("backup", f"{tmp_path}/backup")
+    old.argosy("stop")
+    new.argosy("restore", f"{tmp_path}/backup")
+    assert f"is served by {new.ip}, and this machine is not" in old.argosy_expecting_error("start")
+    old.argosy("down", "--force")
+    old.argosy(*create_join_arguments(new, "--server"))
+    for command in ("stop", "start"):
+        old.argosy(command)
+    wait_for_endpoints([old, new])
