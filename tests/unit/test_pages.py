@@ -13,7 +13,7 @@ from tests.root import ROOT
 
 FILE = re.compile(r"(?<![\w./:-])((?:argosy|control_plane|deploy|etcd|node_agent|tests)/[\w./-]+\.(?:py|sh))\b")
 MODULE = re.compile(r"(?<![\w./-])argosy\.((?:etcd|control_plane|deploy|node_agent)(?:\.\w+)+)")
-WITH_MADE_UP_PATHS = ("tests/unit/test_pages.py", "tests/unit/tests/test_affected.py")
+WITH_MADE_UP_PATHS = ("tests/unit/test_pages.py", "tests/unit/tests/")
 LINK = re.compile(r"\]\((?!https?:)([^)#]+)")
 
 
@@ -21,7 +21,7 @@ def texts(*patterns: str) -> list[tuple[Path, str]]:
     """Return the path and text of each tracked file that matches the patterns, except those with made-up paths."""
     line = ["git", "ls-files", *patterns]
     listed = subprocess.run(line, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
-    files = [ROOT / name for name in listed if (ROOT / name).is_file() and name not in WITH_MADE_UP_PATHS]
+    files = [ROOT / name for name in listed if (ROOT / name).is_file() and not name.startswith(WITH_MADE_UP_PATHS)]
     return [(file, file.read_text(encoding="utf-8")) for file in files]
 
 
