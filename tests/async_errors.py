@@ -58,9 +58,10 @@ class AsyncErrors(logging.Filter):
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_teardown(self, item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
         yield
-        if nextitem is None or nextitem.path != item.path:
+        is_deliberate = item.get_closest_marker("async_errors") is not None
+        if is_deliberate or nextitem is None or nextitem.path != item.path:
             gc.collect()
         errors, self._errors = self._errors, []
-        if errors and not item.get_closest_marker("async_errors"):
+        if errors and not is_deliberate:
             heading = "This test, or an earlier one whose garbage was collected only now, left an unhandled error:"
             pytest.fail("\n".join((heading, *errors)), pytrace=False)

@@ -176,10 +176,12 @@ def detects_bug(lies: bool = False, kinds: Sequence[int] = range(6)) -> bool:
     return False
 
 
+@pytest.mark.async_errors
 def test_planted_bug_of_a_disk_ignoring_fsync_is_detected() -> None:
     assert detects_bug(lies=True)
 
 
+@pytest.mark.async_errors
 def test_planted_bug_acknowledging_before_fsync_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     early = property(lambda self: self.last_index, lambda self, value: None)
     monkeypatch.setattr(sim_member, "DEFAULT_DISK_LATENCY_S", 0.2)
@@ -188,6 +190,7 @@ def test_planted_bug_acknowledging_before_fsync_is_detected(monkeypatch: pytest.
     assert detects_bug(kinds=[4])
 
 
+@pytest.mark.async_errors
 def test_planted_bug_of_stock_pysyncobj_truncation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(RaftEngine, "acknowledge", acknowledge_and_resend)
     virtual.run(scenario(0, 10.0))

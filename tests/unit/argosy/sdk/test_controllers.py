@@ -42,6 +42,7 @@ class Labeler(controller.Controller):
         return (lambda: asyncio.sleep(5),)
 
 
+@pytest.mark.async_errors
 @scene(virtual_time)
 async def test_a_controller_works_on_a_synced_cache_until_one_of_its_loops_ends(*, caplog) -> None:
     world = World()

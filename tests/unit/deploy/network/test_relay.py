@@ -75,6 +75,12 @@ async def test_data_sent_before_the_target_connects_is_not_lost() -> None:
         def is_closing(self) -> bool:
             return False
 
+        def close(self) -> None:
+            self.reading = False
+
+        def write_eof(self) -> None:
+            pass
+
     got: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
     async def hear(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -203,6 +203,7 @@ def detects_failure(body: Callable[[], Awaitable[None]]) -> bool:
     return False
 
 
+@pytest.mark.async_errors
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_counting_learner_acks_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     true = RaftEngine.acknowledge
@@ -214,12 +215,14 @@ def test_planted_bug_counting_learner_acks_is_detected(monkeypatch: pytest.Monke
     assert detects_failure(a_leader_has_only_a_learner)
 
 
+@pytest.mark.async_errors
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_counting_learner_votes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(RaftEngine, "is_voter", lambda *_: True)
     assert detects_failure(a_minority_has_a_learner_whom_it_asks_for_a_vote)
 
 
+@pytest.mark.async_errors
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_applying_uncommitted_membership_changes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     def hasten(self: Reconfiguration, change: MemberChange) -> asyncio.Future[int]:
@@ -233,6 +236,7 @@ def test_planted_bug_applying_uncommitted_membership_changes_is_detected(monkeyp
     assert detects_failure(a_leader_that_is_cut_off_removes_the_others)
 
 
+@pytest.mark.async_errors
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_forgetting_membership_changes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MemberIdentity, "known_commit_index", lambda self, wal: 1)
