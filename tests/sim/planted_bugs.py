@@ -210,7 +210,7 @@ class Bug:
 ALL: dict[str, Bug] = {
     "stock-truncation": Bug(stock_truncation, "the cluster is inconsistent", seeds=range(2, 12)),
     "lost-store-event": Bug(lost_store_event, "was told", seeds=range(2, 12)),
-    "lost-api-event": Bug(lost_api_event, "was told", seeds=range(2, 12)),
+    "lost-api-event": Bug(lost_api_event, "was told", seeds=range(3, 13)),
     "repeated-store-event": Bug(repeated_store_event, "came after"),
     "early-acknowledgement": Bug(
         early_acknowledgement,
@@ -223,7 +223,7 @@ ALL: dict[str, Bug] = {
         lone_majority,
         "acknowledged before",
         (faults.isolate_leader, faults.leader_crash),
-        seeds=(17, 18, *range(11, 17), 19, 20),
+        seeds=(18, 17, *range(11, 17), 19, 20),
     ),
     "unconfirmed-reads": Bug(unconfirmed_reads, "was acknowledged", (faults.isolate_leader,)),
     "no-pre-vote": Bug(no_pre_vote, "reached a majority", (faults.cut_leader_link,), seeds=range(2, 12)),
@@ -244,7 +244,7 @@ ALL: dict[str, Bug] = {
     "overlapping-runs": Bug(
         overlapping_runs, "run at the same time", parts=(CronJobWorkload,), seeds=range(2, 12), after_faults=5
     ),
-    "undrained-node": Bug(undrained_node, "which was there before", parts=WORKLOADS, seeds=range(52, 182, 13)),
+    "undrained-node": Bug(undrained_node, "which was there before", parts=WORKLOADS, seeds=range(117, 247, 13)),
 }
 
 

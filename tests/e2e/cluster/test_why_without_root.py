@@ -35,9 +35,9 @@ def why(user: UnprivilegedUser, *words: str) -> tuple[int, str]:
     ("words", "code", "said"),
     [
         ("", 0, "Everything is healthy in the namespace shop"),
-        (f"Deployments.v1.apps WEB --name {NAME}", 0, "deployment/web in shop is healthy: 1 of 1 pod ready"),
+        ("Deployments.v1.apps WEB --name NAME", 0, "deployment/web in shop is healthy: 1 of 1 pod ready"),
         ("po,svc -A", 0, "All pods and services are healthy in the cluster."),
-        (f"deploy/web -n default --context argosy-{NAME}", 1, "argosy why deployment/web -n shop\n"),
+        ("deploy/web -n default --context argosy-NAME", 1, "argosy why deployment/web -n shop\n"),
         ("-n shpo", 1, "did you mean shop?"),
         ("pod/a,b=c", 1, "it does not exist\n    available: web-"),
         ("pod/..", 1, "it does not exist"),
@@ -51,7 +51,7 @@ def why(user: UnprivilegedUser, *words: str) -> tuple[int, str]:
 def test_why_output_and_exit_code_for_each_argument_form(
     user: UnprivilegedUser, words: str, code: int, said: str
 ) -> None:
-    ended_with, printed = why(user, *words.split())
+    ended_with, printed = why(user, *words.replace("NAME", NAME).split())  # Test IDs must not hold a PID.
     assert ended_with == code and said in printed and "Could not" not in printed, printed
 
 
