@@ -1,7 +1,8 @@
 """Keeps forked processes from copying the shared pages of glibc's heap.
 
 Imports leave small free blocks all over the heap, and malloc uses those first. A fork that gets one copies its whole
-page, so a few hundred KiB of holes cost every process of a cluster about 2 MiB.
+page, so a few hundred KiB of holes cost every process of a cluster about 2 MiB. Filling them saves 7 % of an idle
+three-node cluster's memory: 430 MiB of PSS instead of 465 MiB (medians of three, with both clusters side by side).
 """
 
 from __future__ import annotations
