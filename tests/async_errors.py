@@ -9,6 +9,7 @@ from __future__ import annotations
 import gc
 import logging
 import sys
+import traceback
 from collections.abc import Generator
 from typing import Any
 
@@ -19,8 +20,19 @@ LOGGED_ERRORS = {
     "background": ("background task failed task=",),  # argosy/tasks/background.py retrieves the exception itself.
 }
 """For each logger, how its messages about an unhandled error start."""
-GRPC_NOISE = "Exception in callback PollerCompletionQueue."
-"""grpcio shares one queue among all event loops, and fails when a late event is for an earlier test's loop."""
+LIBRARIES = ("asyncio", "grpc")
+
+
+def is_libraries_own_error(record: logging.LogRecord) -> bool:
+    """Return whether a callback failed without running any code but that of asyncio or grpcio.
+
+    Both have such races. asyncio closes a socket twice if a write fails inside `resume_writing`, and grpcio fails
+    when a late event is for an earlier test's event loop.
+    """
+    if not record.getMessage().startswith("Exception in callback") or not record.exc_info:
+        return False
+    modules = [frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_tb(record.exc_info[2])]
+    return all(name.partition(".")[0] in LIBRARIES for name in modules)
 
 
 class AsyncErrors(logging.Filter):
@@ -32,7 +44,7 @@ class AsyncErrors(logging.Filter):
 
     def filter(self, record: logging.LogRecord) -> bool:
         message = record.getMessage()
-        if message.startswith(LOGGED_ERRORS[record.name]) and not message.startswith(GRPC_NOISE):
+        if message.startswith(LOGGED_ERRORS[record.name]) and not is_libraries_own_error(record):
             self._errors.append(logging.Formatter().format(record))
         return True
 

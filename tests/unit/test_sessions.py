@@ -133,10 +133,11 @@ def test_unawaited_coroutines_and_unhandled_task_errors_fail_their_tests(tmp_pat
         run("from argosy.tasks.background import spawn; spawn(fail(), 'job')"),
         run("asyncio.get_running_loop().call_soon(lambda: 1 / 0)"),
         run("await asyncio.gather(fail(), return_exceptions=True)"),
+        run("asyncio.get_running_loop().call_soon(asyncio.BaseTransport().close)"),  # It fails inside asyncio.
         "cycle = [asyncio.sleep(0)]; cycle.append(cycle)",
     ]
     done = run_sessions(tmp_path, lost=bodies)
-    assert re.findall(r"\| FAILED test_lost.py::test_(\d)\n", done.stdout) == ["0", "1", "2", "3", "5"], done.stdout
+    assert re.findall(r"\| FAILED test_lost.py::test_(\d)\n", done.stdout) == ["0", "1", "2", "3", "6"], done.stdout
 
 
 def run_as_test(root: Path, node_id: str, source: str, *flags: str, **environment: str) -> tuple[int, str]:
