@@ -26,3 +26,12 @@ def free_ports(count: int) -> list[int]:
                 sock.bind(("127.0.0.1", port))
                 found.append(port)
         return found
+
+
+def own_port_fixture() -> str:
+    """Return source code that gives the `cluster` fixture of a test file a port of its own.
+
+    A user other than root cannot see which ports root's starting clusters have reserved, and could take one.
+    """
+    flags = [f"--port={free_ports(1)[0]}"]
+    return f"\nimport pytest\n\n@pytest.fixture(scope='session')\ndef cluster_flags():\n    return {flags}\n"

@@ -20,7 +20,7 @@ from argosy.testing import run
 from tests.e2e import clients
 from tests.external_signer import FakeSigner
 from tests.oidc_issuer import run_issuer
-from tests.ports import free_ports
+from tests.ports import free_ports, own_port_fixture
 
 UNSHARE_COMMAND = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
 NAME = f"api-{os.getpid()}"
@@ -194,7 +194,7 @@ def test_unsupported_command_is_rejected_and_leaves_nothing(user: UnprivilegedUs
 
 
 def test_pytest_plugin_works_without_root(user: UnprivilegedUser, tmp_path: Path) -> None:
-    (tmp_path / "test_it.py").write_text(IN_PYTEST.format(kubectl=clients.newest_kubectl()))
+    (tmp_path / "test_it.py").write_text(IN_PYTEST.format(kubectl=clients.newest_kubectl()) + own_port_fixture())
     line = [sys.executable, "-m", "pytest", "-rs", "-p", "no:cacheprovider", str(tmp_path)]
     done = user.run_command(*line, check=False)
     assert re.search(r"\b2 failed, 1 passed, 1 error in", done.stdout), done.stdout

@@ -19,7 +19,7 @@ import yaml
 
 from argosy.base import well_known
 from argosy.cli import main
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import locks, netns
 from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.host import RealRng
 from argosy.testing import Cluster, CommandFailed, run
@@ -239,9 +239,11 @@ def test_up_succeeds_over_leftover_namespaces_and_cgroups(kept: Cluster) -> None
 def test_lost_records_keep_the_data_and_do_not_hide_the_processes(kept: Cluster) -> None:
     network = host.snapshot_network()
     kill_everything(kept)
-    (kept.state / "cluster.json").rename(kept.state / "aside")
-    assert "cluster.json is missing; the cluster's data is kept" in kept.argosy("up", check=False)
-    (kept.state / "aside").rename(kept.state / "cluster.json")
+    # Without the file, a cluster that another session starts could take this one's port and CIDR.
+    with locks.hold_file_lock(f"{well_known.RUN_ROOT}/.port.lock"):
+        (kept.state / "cluster.json").rename(kept.state / "aside")
+        assert "cluster.json is missing; the cluster's data is kept" in kept.argosy("up", check=False)
+        (kept.state / "aside").rename(kept.state / "cluster.json")
     kept.argosy("up")
     assert_cluster_works(kept)
     # Remove the cluster's state while its processes are still running.

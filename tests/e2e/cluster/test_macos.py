@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.linux.polling import wait_until
-from tests.ports import free_ports
+from tests.ports import free_ports, own_port_fixture
 from tests.root import ROOT
 
 pytestmark = pytest.mark.soak
@@ -68,7 +68,7 @@ def test_an_api_only_cluster_keeps_its_objects_across_a_restart(home: Path) -> N
 
 
 def test_the_pytest_fixture_starts_an_api_only_cluster(home: Path) -> None:
-    (home / "test_user.py").write_text(USER_TEST)
+    (home / "test_user.py").write_text(USER_TEST + own_port_fixture())
     assert "1 passed in" in run("pytest", "-q", "--argosy-cluster=api", "test_user.py")
 
 

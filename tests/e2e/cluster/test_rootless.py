@@ -22,7 +22,7 @@ from argosy.base import well_known
 from argosy.deploy.linux.polling import wait_until
 from argosy.testing import run
 from tests.e2e import clients
-from tests.ports import free_ports
+from tests.ports import free_ports, own_port_fixture
 
 UID = 50_000 + os.getpid() % 10_000
 FIRST_SUBORDINATE_ID = UID * 65536 % (1 << 31)
@@ -187,6 +187,6 @@ def test_the_life_cycle(user: User) -> None:
 
 @pytest.mark.soak
 def test_the_cluster_fixture_injects_faults(user: User) -> None:
-    (user.home / "test_it.py").write_text(IN_PYTEST)
+    (user.home / "test_it.py").write_text(IN_PYTEST + own_port_fixture())
     said = user.run(sys.executable, "-m", "pytest", "--argosy-cluster=nodes", "test_it.py").stdout
     assert "1 passed" in said and "`cluster` has no cgroups" in said
