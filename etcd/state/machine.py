@@ -258,11 +258,6 @@ class StateMachine:
         until = revision if revision > 0 else history.revision
         return hashing.hash_history(history.capture(), history.compacted_revision, until)
 
-    def hash_kv(self, revision: int) -> int:
-        """Return the result of `start_hash_kv` at once. This blocks for as long as hashing takes."""
-        *_, checksum = self.start_hash_kv(revision)
-        return checksum
-
     def _put(self, data: bytes) -> bytes:
         request = pb.PutRequest.FromString(data)
         key, history = request.key, self.history

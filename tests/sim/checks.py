@@ -13,6 +13,7 @@ from argosy.objects.types import JsonObject
 from tests.sim.clients import writers
 from tests.sim.clients.writers import WriteHistory
 from tests.sim.world import NODES, World
+from tests.unit.etcd.data_hash import hash_data
 
 PODS = b"/registry/pods/default/"
 NODE_KEYS = b"/registry/nodes/"
@@ -198,7 +199,7 @@ def have_members_converged(world: World) -> bool:
         return False
     if len({member.raft.applied_index for member in found}) > 1:
         return False
-    if len({member.state_machine.hash_kv(0) for member in found}) > 1:
+    if len({hash_data(member.state_machine) for member in found}) > 1:
         world.violation("the members' states differ")
     return True
 

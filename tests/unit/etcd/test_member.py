@@ -17,6 +17,7 @@ from argosy.simulation.core.disk import SimDisk
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Code, RpcError
 from tests.scene import scene, virtual_time
+from tests.unit.etcd.data_hash import hash_data
 from tests.unit.etcd.sim_cluster import NAMES, get, put, start_cluster
 
 
@@ -71,14 +72,14 @@ async def test_a_member_that_lags_far_gets_a_snapshot() -> None:
     assert first > 250, "the log's beginning is gone"
     cluster.boot(victim)
     await cluster.wait_for_convergence()
-    hashes = {member.state_machine.hash_kv(0) for member in cluster.members.values()}
+    hashes = {hash_data(member.state_machine) for member in cluster.members.values()}
     assert len(hashes) == 1
     at = NAMES.index(victim)
     assert await get(client, at, b"k299") == [bytes(500)]
     await cluster.kill(victim)
     cluster.boot(victim)
     await cluster.wait_for_convergence()
-    assert len({member.state_machine.hash_kv(0) for member in cluster.members.values()}) == 1
+    assert len({hash_data(member.state_machine) for member in cluster.members.values()}) == 1
     await cluster.close()
 
 

@@ -17,6 +17,7 @@ from argosy.simulation.core import virtual
 from tests.scene import scene, virtual_time
 from tests.soak import SOAKING, choose_seeds
 from tests.unit.etcd import sim_cluster
+from tests.unit.etcd.data_hash import hash_data
 from tests.unit.etcd.resending import acknowledge_and_resend
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, watch_all
 
@@ -110,7 +111,7 @@ async def scenario(
     finals = {key: await _read(clients[0], key) for key in KEYS}
     for key, number in steps:
         assert number <= finals[key], f"step {number} of {key!r} is lost: {finals}"
-    hashes = {one.state_machine.hash_kv(0) for one in cluster.members.values()}
+    hashes = {hash_data(one.state_machine) for one in cluster.members.values()}
     assert len(hashes) == 1, "replicas differ"
     await asyncio.sleep(6)
     watcher.cancel()

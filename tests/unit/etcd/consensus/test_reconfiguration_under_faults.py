@@ -14,6 +14,7 @@ from tests.history.recorder import Recorder
 from tests.soak import choose_seeds
 from tests.unit.etcd import sim_cluster
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer
+from tests.unit.etcd.data_hash import hash_data
 
 KEYS = [b"a", b"b"]
 SEEDS = choose_seeds(300, otherwise=2)
@@ -95,7 +96,7 @@ async def scenario(seed: int) -> str:
     for key in KEYS:
         final = await clients[0].read(key)
         assert all(number <= final for changed, number in steps if changed == key), f"steps of {key!r} are lost"
-    assert len({cluster.members[name].state_machine.hash_kv(0) for name in names}) == 1, "members differ"
+    assert len({hash_data(cluster.members[name].state_machine) for name in names}) == 1, "members differ"
     await cluster.close()
     assert len(steps) > 50
     return f"{len(steps)} steps, {cluster.boots} boots, {loop.time():.3f} s, {names}"

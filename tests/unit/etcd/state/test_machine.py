@@ -10,6 +10,7 @@ from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.etcd.storage.snapshot import SnapshotHeader, read_snapshot, write_snapshot
 from argosy.pb import etcd_pb2 as pb
 from argosy.simulation.core.disk import SimDisk
+from tests.unit.etcd.data_hash import hash_data
 from tests.unit.etcd.history_size import assert_history_size
 from tests.unit.etcd.snapshot_files import save
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
@@ -106,7 +107,7 @@ def round_trip_snapshot(machine: StateMachine, *, as_file: bool = False) -> Stat
     write_snapshot(disk, "/s", head, save_and_open(disk, machine) if as_file else history.capture())
     again = StateMachine()
     read_snapshot(disk, "/s", 1, history.changes.recent_bytes).restore(again)
-    assert again.hash_kv(0) == machine.hash_kv(0)
+    assert hash_data(again) == hash_data(machine)
     return again
 
 
@@ -162,14 +163,14 @@ def test_a_first_compaction_may_begin_at_0() -> None:
 
 def test_commands_that_are_garbage_change_nothing() -> None:
     machine = StateMachine()
-    before = machine.hash_kv(0)
+    before = hash_data(machine)
     for kind in (*CommandKind, 99):
         try:
             machine.apply(kind, b"\xff\xfe\xfd")
         except EtcdError:
             continue
         raise AssertionError(kind)
-    assert machine.hash_kv(0) == before
+    assert hash_data(machine) == before
 
 
 def test_in_flight_anonymous_write_is_rejected_once_auth_is_enabled() -> None:
