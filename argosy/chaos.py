@@ -13,7 +13,7 @@ from argosy.base import lazy_names as _lazy_names
 TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
     from argosy.deploy.chaos.api import Chaos, Injected
-    from argosy.deploy.chaos.fault import Fault, FaultError
+    from argosy.deploy.chaos.fault import Fault, FaultError, NoHitsWarning
     from argosy.deploy.chaos.injected_api_fault import FaultNeverFired, InjectedApiFault
     from argosy.deploy.chaos.pods.api import PodChaos
     from argosy.deploy.chaos.pods.injected import InjectedPodFault
@@ -28,6 +28,7 @@ __all__ = [
     "Injected",
     "InjectedApiFault",
     "InjectedPodFault",
+    "NoHitsWarning",
     "PodChaos",
     "ProbeReport",
     "Step",
@@ -41,6 +42,7 @@ _lazy_names.install_lazy_attributes(
         "Injected": "argosy.deploy.chaos.api",
         "Fault": "argosy.deploy.chaos.fault",
         "FaultError": "argosy.deploy.chaos.fault",
+        "NoHitsWarning": "argosy.deploy.chaos.fault",
         "FaultNeverFired": "argosy.deploy.chaos.injected_api_fault",
         "InjectedApiFault": "argosy.deploy.chaos.injected_api_fault",
         "InjectedPodFault": "argosy.deploy.chaos.pods.injected",

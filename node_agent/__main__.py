@@ -27,6 +27,7 @@ from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.devices import plugins as device_plugins
+from argosy.node_agent.faults import injection
 from argosy.node_agent.faults.injector_client import InjectorClient, NodeAccess
 from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
 from argosy.node_agent.kubelet_api.healthz import Healthz
@@ -175,7 +176,7 @@ async def main(config: Config) -> None:
     machine, runtime, cgroups = build_real_machine(config, host, network)
     managers = _managers(config, host, network, machine)
     access = NodeAccess(config.node_name, tuple(config.api_servers), config.ca, config.certificate, config.key)
-    injector = InjectorClient(os.path.join(config.root_dir, "pod-faults"), boot_id(), access)
+    injector = InjectorClient(os.path.join(config.root_dir, injection.DIRECTORY), boot_id(), access)
     agent = NodeAgent(config, host, client, replace(machine, assignments=managers), injector=injector)
     pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active_pods)
     jobs = [agent.run(), pod_resources.run(config.root_dir, network)]

@@ -21,7 +21,8 @@ from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
 from argosy.node_agent.eviction.storage_limits import StorageLimitEnforcer
 from argosy.node_agent.faults.gate import FaultGate
-from argosy.node_agent.faults.injection import HollowInjector, Injector
+from argosy.node_agent.faults.hit_counters import HitFiles
+from argosy.node_agent.faults.injection import DIRECTORY, HollowInjector, Injector
 from argosy.node_agent.faults.manager import PodFaultManager
 from argosy.node_agent.faults.planning import Planner
 from argosy.node_agent.faults.reporter import FaultReporter
@@ -121,8 +122,9 @@ class NodeAgent:
                 name, client, host.clock, plugins, machine.claim_store, machine.metrics, self._wake
             )
         self._fault_informer = informers.pod_faults()
+        hit_files = HitFiles(f"{config.root_dir}/{DIRECTORY}") if injector else None
         self._fault_reporter = FaultReporter(
-            config.node_name, host.clock, self._fault_informer, client.resource(*pod_faults.RESOURCE)
+            config.node_name, host.clock, self._fault_informer, client.resource(*pod_faults.RESOURCE), hit_files
         )
         self._faults = PodFaultManager(
             host.clock, self._fault_informer, self._fault_reporter, injector or HollowInjector()

@@ -8,7 +8,7 @@ from typing import Final
 from argosy.kinds.chaos import api_fault
 from argosy.kinds.chaos.group import GROUP
 from argosy.objects import meta
-from argosy.objects.chaos import lapses, pod_faults
+from argosy.objects.chaos import hits, lapses, pod_faults
 from argosy.objects.types import JsonObject
 from argosy.recording.file_format import RecordingLine
 
@@ -49,7 +49,7 @@ def _is_active(fault: JsonObject | None) -> bool:
 
 
 def _strikes(old: JsonObject, new: JsonObject) -> Iterator[str]:
-    """Yield a description of each time that a fault fired or lapsed between versions `old` and `new`."""
+    """Describe each time that a fault fired, lapsed or ended without a hit between versions `old` and `new`."""
     if new["kind"] == "PodFault":
         is_one_shot = pod_faults.effect_name(new) in pod_faults.ONE_SHOT
         if is_one_shot and pod_faults.took_effect(new) and not pod_faults.took_effect(old):
@@ -58,6 +58,8 @@ def _strikes(old: JsonObject, new: JsonObject) -> Iterator[str]:
         yield from (
             text for text in (*lapses.describe_lapses(new), *lapses.describe_warnings(new)) if text not in known
         )
+        if (miss := hits.describe_miss(new)) and not hits.hit_nothing(old):
+            yield f"fault {meta.name(new)} {miss}"
     for firing in meta.status(new).get("firings") or ():
         if firing not in (meta.status(old).get("firings") or ()):
             name = "/".join(filter(None, (firing.get("namespace"), firing.get("name"))))

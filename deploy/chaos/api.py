@@ -16,6 +16,7 @@ from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.healing import heal_all_kinds
 from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
 from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.misses import find_misses, report_misses
 from argosy.deploy.chaos.pods.api import PodChaos
 from argosy.deploy.chaos.pods.injected import report_healed
 from argosy.deploy.chaos.pods.probe import TrafficProbe
@@ -238,6 +239,7 @@ class Chaos:
         self._report_notices(healed.faults)
         if healed.warning:
             warnings.warn(healed.warning, stacklevel=2)
+        report_misses(find_misses(healed.objects))
 
     def _report_notices(self, faults: Sequence[Fault]) -> None:
         for notice in lapses.notices_of(self._layout, faults):

@@ -16,6 +16,10 @@ class FaultError(UserError):
     """A fault that cannot be injected or healed; the message says why."""
 
 
+class NoHitsWarning(UserWarning):
+    """A fault was healed without having affected any packet, DNS response, HTTP message or file operation."""
+
+
 @dataclass(frozen=True)
 class Fault:
     """The description of a failure to inject into a cluster, such as a kill or a partition: its kind, targets,

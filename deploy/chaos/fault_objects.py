@@ -6,7 +6,9 @@ import asyncio
 import warnings
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeVar
+from weakref import WeakValueDictionary
 
 from argosy.base import well_known
 from argosy.deploy.chaos.fault import FaultError
@@ -33,6 +35,13 @@ class FaultsDisabled(FaultError):
     """The cluster's API does not serve fault resources such as ApiFault."""
 
 
+@dataclass
+class LastVersion:
+    """Holds the last version of a fault object, once it is healed."""
+
+    fault: JsonObject | None = None
+
+
 class FaultObjects:
     """A blocking client for the faults that are API objects, such as ApiFault and PodFault.
 
@@ -44,6 +53,8 @@ class FaultObjects:
         self._connect, self._is_running = connect, is_running
         self.on_lapse: Callable[[str], None] = warnings.warn
         """Called with a description of each lapse of a fault that the Python API has healed."""
+        self.healed: WeakValueDictionary[str, LastVersion] = WeakValueDictionary()
+        """Where `wait_until_healed` stores a fault's last version for as long as a handle needs it, by UID."""
 
     @staticmethod
     def of_cluster(name: str) -> FaultObjects:
@@ -121,9 +132,11 @@ class FaultObjects:
         """
         from argosy.deploy.chaos.pods import waiting
 
-        if pod_faults.FINALIZER not in meta.finalizers(deleted):
-            return deleted
-        return self.call(lambda client: waiting.wait_until_healed(client, deleted), 2 * waiting.HEAL_TIMEOUT_S)
+        final = deleted
+        if pod_faults.FINALIZER in meta.finalizers(deleted):
+            final = self.call(lambda client: waiting.wait_until_healed(client, deleted), 2 * waiting.HEAL_TIMEOUT_S)
+        self.healed.get(meta.uid(final), LastVersion()).fault = final
+        return final
 
     def call(self, work: Callable[[Client], Awaitable[T]], timeout_s: float = TIMEOUT_S) -> T:
         """Run `work` with a new client, and return its result."""

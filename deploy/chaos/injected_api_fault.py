@@ -13,7 +13,7 @@ from argosy.objects.types import JsonObject
 
 
 class FaultNeverFired(AssertionError, FaultError):
-    """A `with` block ended although its API fault never fired, so it did not test what it was meant to."""
+    """A fault that had to fire or hit something never did, so the test did not test what it was meant to."""
 
 
 class InjectedApiFault:

@@ -23,7 +23,8 @@ class Outcome(NamedTuple):
 class Effect(Protocol):
     """Applies one kind of effect, which the kernel or a worker process then holds even if the injector dies.
 
-    It is built from a `Host` and a directory of its own, and adopts what an earlier injector left there.
+    It is built from a `Host` and a directory of its own, and adopts what an earlier injector left there. An
+    effect on packets, messages or file operations counts them with `hit_counters.HitCounters`.
     """
 
     def apply(self, injections: list[Injection]) -> dict[str, Outcome]:

@@ -8,6 +8,8 @@ from msgspec import Struct
 
 from argosy.node_agent.faults.volume.rules import Rule
 
+DIRECTORY: Final = "pod-faults"
+"""Where the injector keeps its state, under the kubelet's root directory."""
 STATE_FILE: Final = "injector.json"
 """The file that lists the active injections. It exists until an injector has undone everything."""
 OLD_JOURNAL: Final = "frozen.json"
@@ -56,6 +58,8 @@ class Injection(Struct, frozen=True):
     volume_rule: Rule | None = None
     fault_uid: str = ""
     pod_key: str = ""
+    hits_path: str = ""
+    """The file in which `hit_counters.HitCounters` counts this injection's hits, or empty if it counts none."""
 
     @property
     def subject(self) -> Subject:

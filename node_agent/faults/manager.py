@@ -145,6 +145,8 @@ class PodFaultManager:
 
     def _deleted(self, fault: JsonObject) -> None:
         self._deadlines_s.pop(meta.uid(fault), None)
+        if self._reporter.has_counters(fault):
+            self._wake.set()
         self.pod_changed()
 
     async def run(self) -> None:
@@ -253,7 +255,8 @@ class PodFaultManager:
         else:
             deadline_s = self._deadlines_s.get(subject.fault_uid)
             if injections := self._planner.plan(fault, worker, deadline_s):
-                plan.injections[subject] = [replace(each, **asdict(subject)) for each in injections]
+                path = self._reporter.hits_path(fault, subject)
+                plan.injections[subject] = [replace(each, **asdict(subject), hits_path=path) for each in injections]
             if worker.uid in self.starting:
                 plan.while_starting += self._planner.plan_start(fault, worker, deadline_s)
 

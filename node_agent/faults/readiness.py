@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from argosy.node_agent.node.informers import PEERS_BY_NODE, PODS_BY_NODE
 from argosy.objects import meta
 from argosy.objects.chaos import pod_faults
-from argosy.objects.chaos.pod_selection import ServiceGetter, matches, peer_selectors
+from argosy.objects.chaos.pod_selection import ServiceGetter, matches, peer_selectors, target_selector
 from argosy.objects.types import JsonObject
 
 _UNSEEN = "the pod started before the controller manager had added it to the fault"
@@ -37,11 +37,9 @@ def find_obstacle(
         return ""
     if meta.status(pod).get("phase") == "Running" and _is_partial(fault):
         return ""  # Only pending pods are listed as passed over.
-    is_matched = any(matches(each, pod, get_service) for each in (meta.spec(fault)["target"], *peer_selectors(fault)))
+    is_matched = any(matches(each, pod, get_service) for each in (target_selector(fault), *peer_selectors(fault)))
     return _UNSEEN if is_matched else ""
 
 
 def _is_partial(fault: JsonObject) -> bool:
-    return any(
-        each.get("count") or each.get("percent") for each in (meta.spec(fault)["target"], *peer_selectors(fault))
-    )
+    return any(each.get("count") or each.get("percent") for each in (target_selector(fault), *peer_selectors(fault)))

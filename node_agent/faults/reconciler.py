@@ -17,6 +17,7 @@ from argosy.files import atomic_file
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Effect, Outcome
 from argosy.node_agent.faults.effects import EFFECTS, EffectKind
+from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.injection import OLD_JOURNAL, STATE_FILE, Deviation, Injection, Lapse, Response
 from argosy.node_agent.volumes.local import freezer
 
@@ -55,6 +56,10 @@ class Reconciler:
                 saved if saved.boot_id == boot_id else _State(boot_id, lapses=saved.lapses, kinds=saved.kinds)
             )
             self._checked_s = (directory / STATE_FILE).stat().st_mtime
+            if saved.boot_id != boot_id:  # The counts in the kernel and its page cache were lost.
+                counters = HitCounters(saved.active)
+                for each in saved.active:
+                    counters.mark_incomplete(each.id)
         self._record_unchecked_ends()
 
     def response(self) -> Response:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -11,11 +12,12 @@ from msgspec.structs import replace
 from argosy import logs
 from argosy.client import Resource
 from argosy.host import Clock
+from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.injection import Injection, Lapse, Response, Subject
 from argosy.node_agent.faults.subjects import has_ended
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos import hits, pod_faults
 from argosy.objects.chaos.lapses import MAX_LAPSES, MAX_WARNINGS
 from argosy.objects.chaos.pod_faults import APPLIED, FAILED, UNAFFECTED, WAITING
 from argosy.objects.errors import ApiError
@@ -25,6 +27,8 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.faults")
 
 RETRY_S: Final = 1.0
+HITS_INTERVAL_S: Final = 2.0
+"""How often a count of hits that merely grows is written. The first hit and the final count are written at once."""
 
 
 class Result(NamedTuple):
@@ -55,7 +59,9 @@ def _result_of(injections: Sequence[Injection], response: Response) -> Result:
 class FaultReporter:
     """Reports in a task of its own, so that faults are still applied while the API server is down."""
 
-    def __init__(self, node: str, clock: Clock, informer: AnyInformer, faults: Resource) -> None:
+    def __init__(
+        self, node: str, clock: Clock, informer: AnyInformer, faults: Resource, hit_files: HitFiles | None = None
+    ) -> None:
         self.node = node
         self.results: Mapping[Subject, Result] = {}
         self._clock = clock
@@ -68,7 +74,19 @@ class FaultReporter:
         self._warnings: dict[str, dict[str, str]] = {}
         """The UID of a pod that each warning is about, by fault UID and text."""
         self._ongoing: dict[Subject, Lapse] = {}
+        self._hit_files = hit_files
+        self._hits: dict[str, hits.Hits] = {}
+        self._written_s: dict[str, float] = {}
+        """When each fault's status was last written on the monotonic clock, by UID."""
         self._changed = asyncio.Event()
+
+    def hits_path(self, fault: JsonObject, subject: Subject) -> str:
+        """Return the file that counts a fault's hits on one pod, or an empty string if it counts none."""
+        return self._hit_files.path(subject) if self._hit_files and hits.unit_of(fault) else ""
+
+    def has_counters(self, fault: JsonObject) -> bool:
+        """Return whether a fault has counter files, which the first report without the fault removes."""
+        return meta.uid(fault) in self._hits
 
     def reported(self, fault: JsonObject) -> list[JsonObject]:
         """Return this node's entry in a fault's status."""
@@ -90,6 +108,8 @@ class FaultReporter:
         now_s = self._clock.now()
         self.results = results
         self._synced = {meta.uid(fault): fault for fault in faults}
+        self._hits = self._hit_files.collect(self._synced) if self._hit_files else {}
+        self._written_s = {uid: at_s for uid, at_s in self._written_s.items() if uid in self._synced}
         reasons = dict(escaping)
         for subject, result in results.items():
             fault = self._synced.get(subject.fault_uid, {})
@@ -113,8 +133,23 @@ class FaultReporter:
             await self._changed.wait()
             self._changed.clear()
             for fault in self._informer.list():
-                if meta.uid(fault) in self._synced and (entries := self._entries(fault)) != self.reported(fault):
-                    await self._write(fault, entries)
+                if meta.uid(fault) not in self._synced:
+                    continue
+                entries, counted = self._entries(fault), self._count(fault)
+                if entries != self.reported(fault) or self._is_due(fault, counted, is_final=not entries):
+                    await self._write(fault, entries, counted)
+
+    def _count(self, fault: JsonObject) -> hits.Hits | None:
+        """Return this node's hits. A count below the one in the status means that a counter file was lost."""
+        counted, reported = self._hits.get(meta.uid(fault)), hits.reported_by(fault, self.node)
+        if reported and (counted is None or counted.total < reported.total or not reported.is_complete):
+            return hits.Hits(max(reported.total, counted.total if counted else 0), is_complete=False)
+        return counted
+
+    def _is_due(self, fault: JsonObject, counted: hits.Hits | None, *, is_final: bool) -> bool:
+        reported = hits.reported_by(fault, self.node)
+        age_s = self._clock.monotonic() - self._written_s.get(meta.uid(fault), -math.inf)
+        return counted != reported and (is_final or not (reported and reported.total) or age_s >= HITS_INTERVAL_S)
 
     def _entries(self, fault: JsonObject) -> list[JsonObject]:
         uid = meta.uid(fault)
@@ -143,8 +178,13 @@ class FaultReporter:
         end = {} if lapse.ended_s is None else {"endedAt": rfc3339_micro(lapse.ended_s)}
         return {**pod, "startedAt": rfc3339_micro(lapse.started_s), **end, "reason": lapse.reason}
 
-    async def _write(self, fault: JsonObject, entries: list[JsonObject]) -> None:
-        patch = {"metadata": {"uid": meta.uid(fault)}, "status": {"nodes": {self.node: entries or None}}}
+    async def _write(self, fault: JsonObject, entries: list[JsonObject], counted: hits.Hits | None) -> None:
+        # One patch carries both, so whoever sees that the node has healed also sees its final count.
+        status: JsonObject = {"nodes": {self.node: entries or None}}
+        if counted:
+            status["hitsByNode"] = {self.node: {"count": counted.total, "incomplete": not counted.is_complete}}
+        patch = {"metadata": {"uid": meta.uid(fault)}, "status": status}
+        self._written_s[meta.uid(fault)] = self._clock.monotonic()
         try:
             await self._faults.patch(meta.name(fault), patch, subresource="status")
         except ApiError as error:

@@ -16,6 +16,7 @@ import msgspec
 from argosy import logs
 from argosy.client import Client
 from argosy.host import real_host
+from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.injection import Injection, Injector, Request, Response, Subject
 from argosy.node_agent.faults.injector_client import NodeAccess, send_request
 from argosy.node_agent.faults.reporter import FaultReporter, Result, results_of
@@ -79,7 +80,8 @@ async def main(directory: str, access: NodeAccess) -> None:
     tls = Tls.load(access.ca, access.certificate, access.key) if access.ca else None
     async with Client(Http2Network(), access.api_servers, tls, field_manager="kubelet") as client:
         informer = build_pod_fault_informer(client, host)
-        reporter = FaultReporter(access.node, host.clock, informer, client.resource(*pod_faults.RESOURCE))
+        faults = client.resource(*pod_faults.RESOURCE)
+        reporter = FaultReporter(access.node, host.clock, informer, faults, HitFiles(directory))
         await asyncio.gather(
             informer.run(), reporter.run(), stand_in(informer, reporter, _RunningInjector(directory))
         )

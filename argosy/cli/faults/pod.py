@@ -22,7 +22,7 @@ FLAG_HEADINGS = {
     "--pattern --random --errno --status --body --set-header",
     "Match options": "--volume-path --port --path --method --request-header --code --response-header --stage",
     "Network options": "--peer --direction --one-way",
-    "Target options": "--selector --service --namespace --count --container",
+    "Target options": "--selector --service --namespace --count --select-once --container",
     "General options": "--dry-run --name --kubeconfig --context --help",
 }
 ALIASES = {"bandwidth": "rate", "io-delay": "slow-disk", "disk-full": "fill-disk"}
@@ -48,6 +48,9 @@ def _common(
 
 def _lasting(
     for_: Annotated[str, typer.Option("--for", help="Heal the fault after this duration, such as 10s.")] = "",
+    select_once: Annotated[
+        bool, typer.Option("--select-once", help="Keep the pods that match now, instead of following their labels.")
+    ] = False,
 ) -> None:
     """Declare the flags of faults that last until they are healed."""
 

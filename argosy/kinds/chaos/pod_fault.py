@@ -10,7 +10,7 @@ from argosy.kinds.chaos.group import GROUP, VERSION
 from argosy.kinds.chaos.pod_fault_rules import validate
 from argosy.kinds.kind import AGE_COLUMN, CLIENT_METADATA_FIELDS, Kind, preserve_status, status_subresource
 from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos import hits, pod_faults
 from argosy.objects.types import JsonObject
 
 _DEFAULTS: dict[str, JsonObject] = {
@@ -73,6 +73,10 @@ def _count_applied(obj: JsonObject) -> str:
     return f"{sum(pod.get('state') == pod_faults.APPLIED for pod in pods)}/{len(pods)}"
 
 
+def _describe_hits(obj: JsonObject) -> str:
+    return hits.count_hits(obj).describe() if hits.unit_of(obj) else "<none>"
+
+
 POD_FAULT = Kind(
     group=GROUP,
     version=VERSION,
@@ -93,6 +97,7 @@ POD_FAULT = Kind(
         columns.computed_column("Target", _describe_target, description="The pods that the fault selects."),
         columns.text_column("Phase", "status", "phase", description="Pending, Active, NoPods, Failed or Finished."),
         columns.computed_column("Pods", _count_applied, description="How many of the selected pods are affected."),
+        columns.computed_column("Hits", _describe_hits, description="How often the fault has affected something."),
         AGE_COLUMN,
         columns.text_column("Message", "status", "message", description="Why the fault is not active."),
     ),

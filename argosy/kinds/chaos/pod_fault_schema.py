@@ -120,6 +120,10 @@ _SPEC: Final = {
             "target": reference("PodFaultTarget", "The pods to affect, including those that appear later."),
             "effect": reference("PodFaultEffect", "What happens to them."),
             "network": reference("PodFaultNetwork", "The traffic that a network effect applies to."),
+            "selectOnce": boolean(
+                "Keep the targets and peers that are chosen first, instead of following their labels. They are kept "
+                "by name, so a StatefulSet's replacement of one is affected too."
+            ),
             "duration": string("How long the fault lasts, such as 30s. By default it lasts until it is deleted."),
         },
         ["target", "effect"],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.kinds.chaos.group import META, array, integer, reference, string, strings, struct
+from argosy.kinds.chaos.group import META, array, boolean, integer, reference, string, strings, struct
 
 _POD: Final = {
     "namespace": string("The pod's namespace."),
@@ -20,9 +20,12 @@ STATUS: Final = {
                 "Pending, Active once it is applied to every running pod that it selects, NoPods if it selects "
                 "none, Failed if it cannot be applied to one, or Finished."
             ),
-            "message": string("Why the fault is not active, or else its latest lapse or warning."),
+            "message": string(
+                "Why the fault is not active, that it hit nothing, or else its latest lapse or warning."
+            ),
             "startedAt": reference(META + "MicroTime", "When the duration began."),
             "pods": array(reference("PodFaultPod"), "The selected pods."),
+            "selected": reference("PodFaultSelected", "The pods that a fault with selectOnce has chosen."),
             "peerAddresses": strings("The current addresses of spec.network's peers and cidrs."),
             "peerPods": array(reference("PodFaultPod"), "The pods that spec.network's peers select."),
             "peerRevision": integer("A number that grows whenever peerAddresses gains an address."),
@@ -30,6 +33,15 @@ STATUS: Final = {
             "passedOver": strings("The UIDs of the pending pods that match but were not chosen, and so may start."),
             "lapses": array(reference("PodFaultLapse"), "When pods escaped the fault. The first 100 are kept."),
             "warnings": strings("How the effect has differed from the spec, such as a limit that traffic reached."),
+            "hits": integer(
+                "How many packets, DNS responses, HTTP messages or file operations the fault has affected. It is "
+                "absent for other effects and if it is unknown, and final once status.nodes is empty."
+            ),
+            "hitsByNode": {
+                "additionalProperties": reference("PodFaultHits", "The hits on one node's pods."),
+                "description": "The hits that each kubelet has counted, by node name.",
+                "type": "object",
+            },
             "nodes": {
                 "additionalProperties": array(reference("PodFaultResult"), "The results for one node's pods."),
                 "description": "What each kubelet reports, by node name. A kubelet removes its entry after healing.",
@@ -49,6 +61,20 @@ STATUS: Final = {
             "peerRevision": integer("The status.peerRevision that the node has applied."),
             "lapses": array(reference("PodFaultLapse"), "The lapses that continue or are not in status.lapses yet."),
             "message": string("Why the fault is not applied."),
+        },
+    ),
+    "PodFaultSelected": struct(
+        "PodFaultSelected holds the selectors that replace those of the spec once the pods are chosen.",
+        {
+            "target": reference("PodFaultPeer", "The targets, by name."),
+            "peers": array(reference("PodFaultPeer"), "The peers, by name."),
+        },
+    ),
+    "PodFaultHits": struct(
+        "PodFaultHits is a kubelet's count of a fault's hits.",
+        {
+            "count": integer("The number of hits that were counted."),
+            "incomplete": boolean("Whether there may have been more, such as before a reboot."),
         },
     ),
     "PodFaultLapse": struct(

@@ -11,9 +11,15 @@ ServiceGetter = Callable[[str], JsonObject | None]
 """Returns the Service with the key `namespace/name`, or None."""
 
 
+def target_selector(fault: JsonObject) -> JsonObject:
+    """Return the selector of a fault's targets, which names them once a fault with `selectOnce` has chosen them."""
+    selector: JsonObject = (meta.status(fault).get("selected") or meta.spec(fault))["target"]
+    return selector
+
+
 def peer_selectors(fault: JsonObject) -> list[JsonObject]:
     """Return the selectors of the pods at the other end of a network fault."""
-    return (meta.spec(fault).get("network") or {}).get("peers") or []
+    return (meta.status(fault).get("selected") or meta.spec(fault).get("network") or {}).get("peers") or []
 
 
 def matches(selector: JsonObject, pod: JsonObject, get_service: ServiceGetter) -> bool:

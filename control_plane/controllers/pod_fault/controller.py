@@ -31,8 +31,9 @@ from argosy.control_plane.controllers.pod_fault.tracking import track_pods
 from argosy.lookup.optional_informer import OptionalInformer
 from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
 from argosy.objects import meta
-from argosy.objects.chaos import lapses, pod_faults
+from argosy.objects.chaos import hits, lapses, pod_faults
 from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, MAX_PODS, ONE_SHOT, PENDING
+from argosy.objects.chaos.pod_selection import target_selector
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
 from argosy.objects.types import JsonObject
@@ -105,15 +106,22 @@ class PodFaultController(Controller):
 
     async def _write_status(self, fault: JsonObject, status: JsonObject) -> JsonObject:
         """Store a status, with the lapses and warnings that the nodes report, and return the updated fault."""
-        old = {field: value for field, value in meta.status(fault).items() if value}
+        old = {field: value for field, value in meta.status(fault).items() if value or field == "hits"}
         history = record_history(fault, self.host.clock.now())
         status = {**status, **history}
         if status["phase"] == ACTIVE or (status["phase"] == FINISHED and pod_faults.took_effect(fault)):
             status["message"] = describe_history(history)
-        status = {field: value for field, value in status.items() if value}
+        if miss := hits.describe_miss({**fault, "status": status}):
+            status["message"] = f"it {miss}"
+        status = {field: value for field, value in status.items() if value and field != "hits"}
+        total = hits.count_hits({**fault, "status": status}).exact
+        if total is not None and status.get("hitsByNode"):
+            status["hits"] = total
         if status == old:
             return fault
         fault = await self.writer(POD_FAULTS).update_status({**fault, "status": status})
+        if miss and status["message"] != old.get("message"):
+            self.events.event(fault, "Warning", hits.EVENT_REASON, f"fault {meta.name(fault)} {miss}")
         for lapse in history["lapses"]:
             if lapse not in old.get("lapses", ()):
                 text = f"fault {meta.name(fault)} {lapses.describe_lapse(lapse)}"
@@ -126,10 +134,15 @@ class PodFaultController(Controller):
         For a `kill` fault, also delete the chosen pods, but only once the choice is stored in the status, so that
         pods are never chosen twice.
         """
-        spec, old, effect = meta.spec(fault), meta.status(fault), pod_faults.effect_name(fault)
+        is_choosing = meta.spec(fault).get("selectOnce") and "selected" not in meta.status(fault)
+        if is_choosing and (selected := self._selection.pin(fault)):
+            fault = {**fault, "status": {**meta.status(fault), "selected": selected}}
+        old, effect = meta.status(fault), pod_faults.effect_name(fault)
         entries = old.get("pods") or []
         if effect not in ONE_SHOT or not old.get("startedAt"):
-            chosen = self._selection.choose(spec["target"], meta.uid(fault), {entry["uid"] for entry in entries})
+            chosen = self._selection.choose(
+                target_selector(fault), meta.uid(fault), {entry["uid"] for entry in entries}
+            )
             if len(chosen) > MAX_PODS:
                 message = f"the target matches {len(chosen)} pods, but the limit is {MAX_PODS}; set target.count"
                 return {**old, "phase": FAILED, "message": message, "pods": []}

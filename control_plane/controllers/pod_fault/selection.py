@@ -12,6 +12,7 @@ from argosy.base.component_pods import is_component_pod
 from argosy.informer import NAMESPACE_INDEX, Informer
 from argosy.lookup.pod_lookup import select_pods
 from argosy.objects import meta, selectors
+from argosy.objects.chaos.pod_faults import MAX_PODS
 from argosy.objects.chaos.pod_selection import matches
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.names import normalize_legacy_ip
@@ -53,14 +54,37 @@ class Selection:
         count = selector.get("count") or math.ceil(len(living) * (selector.get("percent") or 100) / 100)
         return sorted([*leaving, *(matching[uid] for uid in living[:count])], key=meta.key)
 
-    def other_addresses(self, network: JsonObject) -> set[str]:
-        """Return the CIDRs and Service endpoints at the other end of the traffic that `spec.network` selects."""
+    def pin(self, fault: JsonObject) -> JsonObject | None:
+        """Return `status.selected`, whose selectors name the pods chosen now, or None while there are too few."""
+
+        def by_name(selector: JsonObject) -> JsonObject:
+            names = [meta.key(pod) for pod in self.choose(selector, meta.uid(fault))]
+            return {
+                "names": names,
+                **{field: selector[field] for field in ("namespaces", "uids") if field in selector},
+            }
+
+        network = meta.spec(fault).get("network") or {}
+        target = by_name(meta.spec(fault)["target"])
+        peers = [each for each in map(by_name, network.get("peers") or ()) if each["names"]]
+        lacks_peers = network.get("peers") and not peers and not self.other_addresses(network)
+        if lacks_peers or not 0 < len(target["names"]) <= MAX_PODS:
+            return None
+        return {"target": target, **({"peers": peers} if peers else {})}
+
+    def other_addresses(self, network: JsonObject, *, with_pods: bool = True) -> set[str]:
+        """Return the CIDRs and Service endpoints at the other end of the traffic that `spec.network` selects.
+
+        Without `with_pods`, a peer that is a Service stands only for its endpoints that are not pods.
+        """
         cidrs = [ipaddress.ip_network(text, strict=False) for text in network.get("cidrs") or ()]
         found = set(map(str, cidrs))
         for peer in network.get("peers") or ():
             # A whole Service also stands for endpoints that are not pods, such as the API server and cluster DNS.
             if peer.keys() == {"namespaces", "service"}:
-                found.update(address for service in self._services_of(peer) for address in self._endpoints(service))
+                for service in self._services_of(peer):
+                    if with_pods or not meta.spec(service).get("selector"):
+                        found.update(self._endpoints(service))
         # Nodes see packets after a ClusterIP has been translated to an endpoint's address.
         for service in self.services.list() if cidrs else ():
             ips = [ipaddress.ip_address(ip) for ip in meta.spec(service).get("clusterIPs") or () if ip != "None"]

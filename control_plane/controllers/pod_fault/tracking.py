@@ -12,7 +12,7 @@ from argosy.control_plane.controllers.pod_fault.selection import Selection
 from argosy.control_plane.controllers.pod_fault.status import entry_of, reports_of
 from argosy.objects import meta
 from argosy.objects.chaos.pod_faults import APPLIED, MAX_PODS, PEER
-from argosy.objects.chaos.pod_selection import peer_selectors
+from argosy.objects.chaos.pod_selection import peer_selectors, target_selector
 from argosy.objects.types import JsonObject
 
 
@@ -31,14 +31,14 @@ def track_pods(selection: Selection, fault: JsonObject, targets: Sequence[JsonOb
         for pod in selection.choose(selector, meta.uid(fault), old_peers):
             ips = [item["ip"] for item in meta.status(pod).get("podIPs") or ()]
             peers[meta.uid(pod)] = {**entry_of(pod), "state": PEER, **({"addresses": ips} if ips else {})}
-    addresses = selection.other_addresses(meta.spec(fault).get("network") or {})
+    addresses = selection.other_addresses(meta.spec(fault).get("network") or {}, with_pods="selected" not in old)
     addresses.update(address for entry in peers.values() for address in entry.get("addresses") or ())
     has_new_address = not addresses.issubset(old.get("peerAddresses") or ())
     listed_peers = list(peers.values())[:MAX_PODS]
     listed = {entry["uid"] for entry in (*targets, *listed_peers)}
     passed_over = {
         uid
-        for selector in (meta.spec(fault)["target"], *peer_selectors(fault))
+        for selector in (target_selector(fault), *peer_selectors(fault))
         for uid, pod in selection.matching(selector).items()
         if uid not in listed and meta.status(pod).get("phase") == "Pending"
     }

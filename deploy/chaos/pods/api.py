@@ -14,7 +14,7 @@ from argosy.deploy.chaos.pods.selectors import parse_peers, parse_target
 from argosy.deploy.chaos.pods.waiting import wait_for
 from argosy.kinds.chaos.group import API_VERSION
 from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos import hits, pod_faults
 from argosy.objects.types import JsonObject
 
 APPLY_TIMEOUT_S: Final = 60.0
@@ -27,6 +27,8 @@ class Options(TypedDict, total=False):
     labels: str
     service: str
     count: int
+    select_once: bool
+    must_hit: bool
     containers: Sequence[str]
     peers: Sequence[str]
     direction: str
@@ -53,12 +55,16 @@ class PodChaos:
 
     A target is a pod's name, `service/NAME` or a label selector such as `app=web`. All methods also take `namespace`
     (`*` for all), `labels`, `service`, `count` (choose that many pods at random) and `for_s` (heal after that long).
+    A fault follows its pods' labels, unless `select_once` keeps the targets and peers that it chose first.
     Faults on processes and volumes take `containers`. Network faults take `direction` (`egress`, `ingress` or
     `both`) and `peers`, which are targets, `NAMESPACE:TARGET` or CIDRs. As in node faults, `from_` and `with_` also
     name peers, and `one_way` means `egress`.
 
     HTTP faults select messages by `path`, `method`, `request_headers`, `code`, `response_headers` and `percent`.
     Their `direction` is `ingress` (requests to the pods) by default, and their `stage` is `request` or `response`.
+
+    Network, DNS, HTTP and volume faults count their hits. Healing one that hit nothing issues a `NoHitsWarning`, or
+    with `must_hit=True` raises `FaultNeverFired`. `must_hit=False` accepts it silently.
 
     Each method returns once the fault has taken effect, and raises `FaultError` if it cannot, or matches no pod.
     """
@@ -193,12 +199,18 @@ class PodChaos:
         if containers := _as_list(options.get("containers", ())):
             target["containers"] = containers
         spec: JsonObject = {"target": target, "effect": effect}
+        if options.get("select_once"):
+            spec["selectOnce"] = True
         if network := _network(options, namespace):
             spec["network"] = network
         if for_s := options.get("for_s"):
             spec["duration"] = _duration(for_s, "s")
-        metadata = {"generateName": f"pod-{next(iter(effect), 'fault').lower()}-"}
+        metadata: JsonObject = {"generateName": f"pod-{next(iter(effect), 'fault').lower()}-"}
         manifest = {"apiVersion": API_VERSION, "kind": "PodFault", "metadata": metadata, "spec": spec}
+        if (must_hit := options.get("must_hit")) is not None:
+            if not hits.unit_of(manifest):
+                raise FaultError("only network, DNS, HTTP and volume faults count their hits, so omit must_hit")
+            metadata["annotations"] = {hits.MUST_HIT_ANNOTATION: str(bool(must_hit)).lower()}
         fault = self._objects.create(manifest, dry_run=self._dry_run)
         return InjectedPodFault(self._objects, fault if self._dry_run else self._await_effect(fault))
 

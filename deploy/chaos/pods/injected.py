@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import warnings
 
-from argosy.deploy.chaos.fault_objects import FaultObjects
+from argosy.deploy.chaos.fault_objects import FaultObjects, LastVersion
+from argosy.deploy.chaos.misses import find_misses, report_misses
 from argosy.objects import meta
 from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos.hits import count_hits
 from argosy.objects.chaos.lapses import describe_lapses, describe_warnings, list_lapses
 from argosy.objects.types import JsonObject
 
@@ -16,7 +18,7 @@ def report_healed(objects: FaultObjects, fault: JsonObject) -> None:
     for text in describe_lapses(fault):
         objects.on_lapse(text)
     for text in describe_warnings(fault):
-        warnings.warn(text, stacklevel=3)
+        warnings.warn(text, stacklevel=4)
 
 
 class InjectedPodFault:
@@ -24,7 +26,7 @@ class InjectedPodFault:
 
     def __init__(self, objects: FaultObjects, fault: JsonObject) -> None:
         self._objects = objects
-        self._final: JsonObject | None = None
+        self._final = objects.healed.setdefault(meta.uid(fault), LastVersion())
         self.fault = fault
 
     @property
@@ -41,22 +43,39 @@ class InjectedPodFault:
     @property
     def lapses(self) -> list[JsonObject]:
         """The periods in which a pod escaped the fault so far, as in the PodFault's `status.lapses`."""
-        return list_lapses(self._final or self._objects.get(self.fault) or self.fault)
+        return list_lapses(self._latest() or self.fault)
+
+    @property
+    def hits(self) -> int | None:
+        """How many packets, DNS responses, HTTP messages or file operations the fault has affected.
+
+        It lags by a few seconds until the fault is healed. It is None for other faults, and if it is unknown.
+        """
+        latest = self._latest()
+        return count_hits(latest).exact if latest else None
 
     def heal(self) -> None:
         """Undo the fault and wait until that is done. This does nothing if it is already healed.
 
         If the fault had lapsed, the running pytest test fails at its end. Outside pytest, a warning is issued.
+        If it hit nothing, this issues a `NoHitsWarning`, or raises `FaultNeverFired` if `must_hit` was true.
         """
+        self._heal(None)
+
+    def _heal(self, error: BaseException | None) -> None:
         if deleted := self._objects.delete(self.fault):
-            self._final = self._objects.wait_until_healed(deleted)
-            report_healed(self._objects, self._final)
+            final = self._objects.wait_until_healed(deleted)
+            report_healed(self._objects, final)
+            report_misses(find_misses([final]), error)
+
+    def _latest(self) -> JsonObject | None:
+        return self._final.fault or self._objects.get(self.fault)
 
     def __enter__(self) -> InjectedPodFault:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.heal()
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        self._heal(error)
 
     def __repr__(self) -> str:
         return f"<{pod_faults.describe(self.fault)}>"

@@ -9,6 +9,7 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from argosy.host import Rng
+from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.http.message import Message, Request, Response
 from argosy.node_agent.faults.injection import Injection
 from argosy.objects.chaos import pod_faults
@@ -28,6 +29,7 @@ class Rule:
 
     effect: str
     options: JsonObject
+    injection_id: str = ""
     ended: asyncio.Event = field(default_factory=asyncio.Event)
     warning: str = ""
 
@@ -62,29 +64,42 @@ class Rules:
     def __init__(self, rng: Rng) -> None:
         self._rng = rng
         self._by_injection: dict[str, list[Rule]] = {}
+        self._hits = HitCounters()
         self.has_new_warning = asyncio.Event()
 
     def update(self, injections: Sequence[Injection]) -> None:
         """Make exactly these injections active. Those that were active first act first."""
+        self._hits.update(injections)
         for key in self._by_injection.keys() - {each.id for each in injections}:
             for rule in self._by_injection.pop(key):
                 rule.ended.set()
         for each in injections:
             if each.id not in self._by_injection:
                 names = filter(each.effects.get, pod_faults.HTTP)
-                self._by_injection[each.id] = [Rule(name, each.effects[name]) for name in names]
+                self._by_injection[each.id] = [Rule(name, each.effects[name], each.id) for name in names]
 
     def traffic(self) -> set[Traffic]:
         """Return the connections that must be intercepted."""
         return {each for rules in self._by_injection.values() for rule in rules for each in rule.traffic}
 
     def select(self, traffic: Traffic, request: Request, response: Response | None = None) -> list[Rule]:
-        """Return, in order, the rules to apply to a response or, if there is none yet, to the request."""
-        return [
+        """Return, in order, the rules to apply to a response or, if there is none yet, to the request.
+
+        The message counts as one hit of each fault that gets to act on it.
+        """
+        selected = [
             rule
             for rule in self._on(traffic)
             if rule.matches(request, response) and self._rng.random() * 100 < rule.options["percent"]
         ]
+        acting = set()
+        for rule in selected:
+            acting.add(rule.injection_id)
+            if rule.effect == "httpAbort" or (response is None and rule.options.get("status")):
+                break
+        for key in acting:
+            self._hits.add(key)
+        return selected
 
     def warn(self, traffic: Traffic, text: str) -> None:
         """Record a warning for each rule on these connections that has none yet."""

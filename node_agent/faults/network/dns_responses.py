@@ -56,15 +56,19 @@ def _falsify_segment(packet: bytes, header_bytes: int, injection: Injection, rng
     """Replace the responses in a TCP segment that starts with one. Each keeps its length, as TCP requires."""
     segment = bytearray(packet[header_bytes:])
     offset = (segment[12] >> 4) * 4 + 2
+    is_selected = False
     while offset < len(segment):
         length = int.from_bytes(segment[offset - 2 : offset])
         message = bytes(segment[offset : offset + length])
         if response := _build_response(message, injection, rng, len(message)):
+            is_selected = True
             # The padding also covers the part of a long response that is in later segments.
             if (spare := length - len(response) - _PADDING.size) >= 0:
                 response = response[:11] + b"\1" + response[12:] + _PADDING.pack(0, 41, 1232, 0, spare + 4, 12, spare)
             segment[offset : offset + len(message)] = response.ljust(length, b"\0")[: len(message)]
         offset += length + 2
+    if not is_selected:
+        return packet
     addresses = packet[8:40] if packet[0] >> 4 == 6 else packet[12:20]
     segment[16:18] = bytes(2)
     segment[16:18] = _checksum(addresses + struct.pack(">HH", socket.IPPROTO_TCP, len(segment)) + segment)

@@ -15,9 +15,11 @@ from argosy.files import atomic_file
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.hangs import HangDetector
+from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import netem_links, queue_rules, rules, shapes
 from argosy.node_agent.faults.workers import Workers
+from argosy.pod_network import nft_counters
 from argosy.pod_network.kernel import KernelError, run_command
 from argosy.shaping import netem
 from argosy.shaping.ceiling import OVERFLOWED
@@ -87,6 +89,8 @@ class NetworkEffect:
         applied = self._applied
         removed = Outcome(lapse=RULES_REMOVED)
         listing = _list_rules(has_netem=bool(applied.devices))
+        _count_hits(applied.injections, listing)
+        listing = nft_counters.without_values(listing)
         if not listing or applied.listing not in ("", listing):
             return {each.id: removed for each in applied.injections}
         shaped = {each.id: each for each in applied.injections if not shapes.only_drops(each)}
@@ -124,7 +128,14 @@ class NetworkEffect:
             self._undo()  # The old rules may include faults that have been healed.
             return {each.id: f"cannot install the packet rules: {describe_error(error)}" for each in injections}
         devices = {name: key for (key, _), name in links.shapers.items()}
-        self._save(_Applied(working, devices, _list_rules(has_netem=bool(devices))))
+        listing = _list_rules(has_netem=bool(devices))
+        _count_hits([*previous.injections, *working], listing)
+        unused = nft_counters.read_packets(listing).keys() - set(map(rules.counter_name, working))
+        self._save(_Applied(working, devices))
+        if unused:
+            run_command(["nft", "-f", "-"], [f"delete counter inet {rules.TABLE} {name}" for name in unused])
+            listing = _list_rules(has_netem=bool(devices))
+        self._save(_Applied(working, devices, nft_counters.without_values(listing)))
         if previous.devices.keys() - devices.keys():
             netem_links.remove(kept=devices)
         return errors
@@ -146,6 +157,9 @@ class NetworkEffect:
     def _undo(self) -> None:
         self._wanted = []
         if self._checkpoint.exists():
+            with contextlib.suppress(KernelError):  # The counters must stop before their last reading.
+                run_command(["nft", "flush", "chain", "inet", rules.TABLE, "select"])
+            _count_hits(self._applied.injections, _list_rules(has_netem=False))
             self._update_relay([])
             self._applied = _Applied()
             remove_from_kernel()
@@ -165,6 +179,16 @@ def remove_from_kernel() -> None:
         run_command(["nft", "-f", "-"], [f"delete {table}" for table in tables])
     queue_rules.remove()
     netem_links.remove()
+
+
+def _count_hits(injections: list[Injection], listing: str) -> None:
+    """Add what the counters in a listing have gained. If one is missing, another program has removed it."""
+    counted = list(filter(rules.counter_name, injections))
+    counters, readings = HitCounters(counted), nft_counters.read_packets(listing)
+    for each in counted:
+        counters.follow(each.id, readings.get(rules.counter_name(each), 0))
+        if rules.counter_name(each) not in readings:
+            counters.mark_incomplete(each.id)
 
 
 def _list_rules(*, has_netem: bool) -> str:

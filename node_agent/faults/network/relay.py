@@ -14,6 +14,7 @@ from typing import NamedTuple
 import msgspec
 
 from argosy.host import Host, Rng, real_host
+from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import dns_responses, shapes
 from argosy.node_agent.faults.network.packet_queue import CONTENT_QUEUE, HEADERS_QUEUE, Packet, PacketQueue
@@ -54,9 +55,11 @@ class PacketRelay:
         """The routes by direction and pod address."""
         self._line: DelayLine[_Delayed] = DelayLine()
         self._overflows = 0
+        self._dns_hits = HitCounters()
 
     def load(self, plan: bytes) -> None:
         injections = msgspec.json.decode(plan, type=list[Injection])
+        self._dns_hits.update(each for each in injections if "dnsError" in each.effects)
         old = self._shapers
         self._shapers = {}
         self._routes = {}
@@ -106,7 +109,10 @@ class PacketRelay:
                 queue.drop(packet.id)
                 return
             if packet.mark & DNS_BIT and "dnsError" in route.injection.effects:
+                original = data
                 data = dns_responses.falsify(data, packet.header_bytes, route.injection, self._host.rng)
+                if data is not original:
+                    self._dns_hits.add(route.injection.id)
         if queue.has_content and fate.is_corrupted:
             data = flip_bit(data, packet.header_bytes, self._host.rng)
         replacement = b"" if data is packet.data else data

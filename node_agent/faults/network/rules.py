@@ -66,6 +66,7 @@ def build_transactions(
     peer_lists = {each.peers for each in injections if each.peers is not None}
     sets = {_set_name(peers, version): (peers, version) for peers in peer_lists for version in _PROTOCOLS}
     filling = [f"add table {table}"]
+    filling += [f"add counter {table} {name}" for name in filter(None, map(counter_name, injections))]
     for name, (peers, version) in sets.items():
         if name not in old_sets:
             filling += _add_set(name, f"type ipv{version}_addr; flags interval", _merge(peers, version))
@@ -78,6 +79,12 @@ def build_transactions(
     filling += _add_set(exits_set, "type iface_index", list(map(str, links.exits)))
     removal = [f"delete set {table} {name}" for name in old_sets if name not in sets]
     return [filling, _replace_rules(injections, links, live_set, exits_set), *([removal] if removal else [])]
+
+
+def counter_name(injection: Injection) -> str:
+    """Return the name of an injection's counter, which outlasts changes of the rules. The relay counts for DNS."""
+    is_counted = injection.hits_path and "dnsError" not in injection.effects
+    return f"hits-{hashlib.sha256(injection.id.encode()).hexdigest()[:16]}" if is_counted else ""
 
 
 def _replace_rules(injections: Sequence[Injection], links: NetemLinks, live_set: str, exits_set: str) -> list[str]:
@@ -154,12 +161,17 @@ def _port_matches(injection: Injection) -> Iterator[tuple[str, int]]:
 
 
 def _actions(injection: Injection, priority: str, bit: int) -> list[str]:
+    count = f'counter name "{name}" ' if (name := counter_name(injection)) else ""
     if shapes.only_drops(injection):
         steps = round(shapes.shape_of(injection).loss.percent * LOSS_RESOLUTION / 100)
-        return ["drop" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} drop"]
+        return [
+            ("" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} ") + f"{count}drop"
+        ]
     mark = CONTENT_MARK if shapes.needs_content(injection) else HEADERS_MARK
     to_relay = f"meta mark set meta mark | {mark | bit:#x}"
-    return [f"{_HAS_CLASS} {to_relay}", f"meta priority set {priority}"] if priority and not bit else [to_relay]
+    if priority and not bit:
+        return [f"{_HAS_CLASS} {to_relay}", f"{count}meta priority set {priority}"]
+    return [count + to_relay]
 
 
 def _priorities(links: NetemLinks) -> dict[tuple[str, str], str]:

@@ -150,16 +150,21 @@ def _check_resource_slice(node: str, attributes: AdmissionAttributes) -> None:
 def _check_pod_fault(node: str, attributes: AdmissionAttributes) -> None:
     """Check a node's update to the status of a pod fault, an object that injects failures into selected pods.
 
-    Raises ApiError 403 if the node changes anything but its own entry in `status.nodes`, because the rest of the
-    status decides which pods are affected.
+    Raises ApiError 403 if the node changes anything but its own entries in `status.nodes` and `status.hitsByNode`,
+    because the rest of the status decides which pods are affected.
     """
 
     def without_own_report(fault: JsonObject) -> JsonObject:
         status = meta.status(fault)
-        return {**status, "nodes": {name: each for name, each in (status.get("nodes") or {}).items() if name != node}}
+        return status | {
+            field: {name: each for name, each in (status.get(field) or {}).items() if name != node}
+            for field in ("nodes", "hitsByNode")
+        }
 
     if without_own_report(attributes.obj or {}) != without_own_report(attributes.old or {}):
-        raise attributes.forbidden_error(f'node "{node}" can only change its own entry in status.nodes')
+        raise attributes.forbidden_error(
+            f'node "{node}" can only change its own entry in status.nodes and status.hitsByNode'
+        )
 
 
 def _check_certificate(node: str, attributes: AdmissionAttributes) -> None:

@@ -43,7 +43,7 @@ class World:
         agent = build_hollow_kubelet("a", "10.0.0.1", self.cluster.host, self.node_client, self.runtime)
         if has_injector:
             agent._faults._injector = self.injector
-        self.kubelet = asyncio.ensure_future(agent.run())
+        self.agent, self.kubelet = agent, asyncio.ensure_future(agent.run())
 
     async def stop_kubelet(self) -> None:
         self.kubelet.cancel()
