@@ -108,8 +108,10 @@ def clusters_of(item: pytest.Item) -> list[Cluster]:
 def heal_after(item: pytest.Item, begun_s: float) -> None:
     """Heal the faults that a test left active, and report those that lapsed or never fired."""
     api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
+    misses: list[str] = []
     while clusters.harmed:
         from argosy.deploy.chaos.api import Chaos
+        from argosy.deploy.chaos.injected_api_fault import FaultNeverFired
         from argosy.deploy.chaos.pods import probe
         from argosy.deploy.spec.layout import Layout
 
@@ -119,7 +121,10 @@ def heal_after(item: pytest.Item, begun_s: float) -> None:
         if os.path.isdir(Layout(name).run_dir):
             chaos = Chaos(name, clusters.lapses.append)
             chaos.api_faults = api_faults
-            chaos.heal()
+            try:
+                chaos.heal()
+            except (FaultNeverFired, Warning) as error:  # The other clusters must be healed too.
+                misses.append(str(error))
     for fault in api_faults:
         with contextlib.suppress(UserError):  # The test may have stopped or removed the cluster.
             if problem := fault.finish():
@@ -127,3 +132,5 @@ def heal_after(item: pytest.Item, begun_s: float) -> None:
     healed = list(clusters.lapses)
     clusters.lapses.clear()
     check_lapses(item, clusters_of(item), healed, begun_s)
+    if misses:
+        pytest.fail("\n".join(misses), pytrace=False)

@@ -6,17 +6,18 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from types import TracebackType
-from typing import Any, Unpack
+from typing import Any, Final, Unpack
 
-from argosy.deploy.chaos import inject, lapses, runner, schedule
+from argosy.deploy.chaos import inject, lapses, links, runner, schedule
 from argosy.deploy.chaos.api_fault_options import ApiFaultOptions, build_api_fault
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.healing import heal_all_kinds
+from argosy.deploy.chaos.hits import link_counts
+from argosy.deploy.chaos.hits.misses import find_link_misses, find_misses, report_misses
 from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
 from argosy.deploy.chaos.kinds import get_fault_kind
-from argosy.deploy.chaos.misses import find_misses, report_misses
 from argosy.deploy.chaos.pods.api import PodChaos
 from argosy.deploy.chaos.pods.injected import report_healed
 from argosy.deploy.chaos.pods.probe import TrafficProbe
@@ -24,6 +25,10 @@ from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.chaos.vocabulary import split_names
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
+
+MAX_UNCHECKED: Final = 1000
+_unchecked: dict[float, tuple[str, Fault]] = {}
+"""This process's network faults whose hits are yet to be checked, each with its cluster's name, by `begun_s`."""
 
 
 class Injected:
@@ -38,12 +43,25 @@ class Injected:
         """The ID that `argosy chaos status` shows, or an empty string if there is nothing to heal."""
         return self.fault.id
 
+    @property
+    def hits(self) -> int | None:
+        """How many packets a network fault has affected, as of the last second. It is None if that is unknown."""
+        return link_counts.read_hits(self._chaos._layout, self.fault).exact
+
     def heal(self) -> None:
-        """Undo the fault. This does nothing if it is already healed."""
+        """Undo the fault. This does nothing if it is already healed.
+
+        If a network fault hit nothing, this issues a `NoHitsWarning`, or raises `FaultNeverFired` for `must_hit`.
+        """
+        self._heal(None)
+
+    def _heal(self, error: BaseException | None) -> None:
         # The ID of a fault that has expired may be another's by now.
         if any(fault.begun_s == self.fault.begun_s for fault in self._chaos.active()):
-            self._chaos.heal(self.fault.id)
+            inject.heal_faults(self._chaos._cluster(), [self.fault.id])
         self._chaos._report_notices([self.fault])
+        if _unchecked.pop(self.fault.begun_s, None):
+            report_misses(find_link_misses(self._chaos._layout, [self.fault]), error)
 
     def __enter__(self) -> Injected:
         return self
@@ -51,7 +69,7 @@ class Injected:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.heal()
+        self._heal(error)
 
     def __repr__(self) -> str:
         return f"<{get_fault_kind(self.fault.kind).describe(self.fault)}>"
@@ -64,6 +82,9 @@ class Chaos:
     fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. A network
     fault's `direction` is `egress` (what the targets send), `ingress` or `both`, the default. `one_way` is an alias
     of `egress`, and `from_` and `with_` are aliases of `peers`.
+
+    Network faults count the packets that they hit. Healing one that hit none issues a `NoHitsWarning`, or with
+    `must_hit=True` raises `FaultNeverFired`. `must_hit=False` accepts it silently.
 
     Methods raise `FaultError` if the fault is not possible, and CommandError or OSError if a system operation fails.
     """
@@ -134,13 +155,16 @@ class Chaos:
         direction: str = "",
         one_way: bool = False,
         for_s: float = 0.0,
+        must_hit: bool | None = None,
     ) -> Injected:
         """Cut the network between `names` and `peers` (by default everything else), or between `groups`."""
         others = [*split_names(peers), *split_names(from_)]
         parts = [list(group) for group in groups] or [list(names), *([others] if others else [])]
         if groups and (names or others):
             raise FaultError("pass either target names or groups, not both")
-        return self._inject("partition", (), for_s, groups=parts, direction=direction, one_way=one_way)
+        return self._inject(
+            "partition", (), for_s, must_hit=must_hit, groups=parts, direction=direction, one_way=one_way
+        )
 
     def loss(
         self,
@@ -151,10 +175,19 @@ class Chaos:
         direction: str = "",
         one_way: bool = False,
         for_s: float = 0.0,
+        must_hit: bool | None = None,
     ) -> Injected:
         """Drop `percent` of the targets' packets at random, optionally only those exchanged with `peers`."""
         return self._inject(
-            "loss", names, for_s, percent=percent, peers=peers, others=with_, direction=direction, one_way=one_way
+            "loss",
+            names,
+            for_s,
+            must_hit=must_hit,
+            percent=percent,
+            peers=peers,
+            others=with_,
+            direction=direction,
+            one_way=one_way,
         )
 
     def delay(
@@ -165,10 +198,18 @@ class Chaos:
         direction: str = "",
         one_way: bool = False,
         for_s: float = 0.0,
+        must_hit: bool | None = None,
     ) -> Injected:
         """Add latency to the packets that the targets send and receive."""
         return self._inject(
-            "delay", names, for_s, delay_ms=delay_ms, jitter_ms=jitter_ms, direction=direction, one_way=one_way
+            "delay",
+            names,
+            for_s,
+            must_hit=must_hit,
+            delay_ms=delay_ms,
+            jitter_ms=jitter_ms,
+            direction=direction,
+            one_way=one_way,
         )
 
     def bandwidth(
@@ -179,15 +220,25 @@ class Chaos:
         direction: str = "",
         one_way: bool = False,
         for_s: float = 0.0,
+        must_hit: bool | None = None,
     ) -> Injected:
         """Limit the bandwidth of the targets' network links to a `rate` such as `1mbit`, or to `bits_per_s`."""
         return self._inject(
-            "rate", names, for_s, rate=rate, bits_per_s=bits_per_s, direction=direction, one_way=one_way
+            "rate",
+            names,
+            for_s,
+            must_hit=must_hit,
+            rate=rate,
+            bits_per_s=bits_per_s,
+            direction=direction,
+            one_way=one_way,
         )
 
-    def rate(self, *names: str, bits_per_s: int, one_way: bool = False, for_s: float = 0.0) -> Injected:
+    def rate(
+        self, *names: str, bits_per_s: int, one_way: bool = False, for_s: float = 0.0, must_hit: bool | None = None
+    ) -> Injected:
         """Limit bandwidth. This is an alias of `bandwidth`."""
-        return self.bandwidth(*names, bits_per_s=bits_per_s, one_way=one_way, for_s=for_s)
+        return self.bandwidth(*names, bits_per_s=bits_per_s, one_way=one_way, for_s=for_s, must_hit=must_hit)
 
     def fill_disk(self, *names: str, percent: float = 100.0, for_s: float = 0.0) -> Injected:
         """Fill the disk of an etcd member, or of a node that has its own disk, up to `percent`."""
@@ -239,7 +290,12 @@ class Chaos:
         self._report_notices(healed.faults)
         if healed.warning:
             warnings.warn(healed.warning, stacklevel=2)
-        report_misses(find_misses(healed.objects))
+        ended = {fault.begun_s: fault for fault in healed.faults}
+        if not ids:  # This includes the faults that have expired.
+            ended |= {key: fault for key, (name, fault) in _unchecked.items() if name == self._layout.name}
+        for key in ended:
+            _unchecked.pop(key, None)
+        report_misses([*find_link_misses(self._layout, ended.values()), *find_misses(healed.objects)])
 
     def _report_notices(self, faults: Sequence[Fault]) -> None:
         for notice in lapses.notices_of(self._layout, faults):
@@ -252,4 +308,9 @@ class Chaos:
 
     def _inject(self, kind: str, names: Sequence[str], for_s: float, **settings: Any) -> Injected:
         self.before_component_fault()
-        return Injected(self, inject.inject_fault(self._cluster(), Fault(kind, tuple(names), settings), for_s))
+        fault = inject.inject_fault(self._cluster(), Fault(kind, tuple(names), settings), for_s)
+        if fault.kind in links.LINK_FAULT_KINDS:
+            _unchecked[fault.begun_s] = self._layout.name, fault
+            if len(_unchecked) > MAX_UNCHECKED:
+                del _unchecked[next(iter(_unchecked))]
+        return Injected(self, fault)

@@ -42,6 +42,10 @@ class LastVersion:
     fault: JsonObject | None = None
 
 
+last_versions: WeakValueDictionary[str, LastVersion] = WeakValueDictionary()
+"""Where any client that heals a fault leaves its last version for the fault's handle, by UID."""
+
+
 class FaultObjects:
     """A blocking client for the faults that are API objects, such as ApiFault and PodFault.
 
@@ -53,8 +57,6 @@ class FaultObjects:
         self._connect, self._is_running = connect, is_running
         self.on_lapse: Callable[[str], None] = warnings.warn
         """Called with a description of each lapse of a fault that the Python API has healed."""
-        self.healed: WeakValueDictionary[str, LastVersion] = WeakValueDictionary()
-        """Where `wait_until_healed` stores a fault's last version for as long as a handle needs it, by UID."""
 
     @staticmethod
     def of_cluster(name: str) -> FaultObjects:
@@ -135,7 +137,7 @@ class FaultObjects:
         final = deleted
         if pod_faults.FINALIZER in meta.finalizers(deleted):
             final = self.call(lambda client: waiting.wait_until_healed(client, deleted), 2 * waiting.HEAL_TIMEOUT_S)
-        self.healed.get(meta.uid(final), LastVersion()).fault = final
+        last_versions.get(meta.uid(final), LastVersion()).fault = final
         return final
 
     def call(self, work: Callable[[Client], Awaitable[T]], timeout_s: float = TIMEOUT_S) -> T:

@@ -16,9 +16,10 @@ from typing import Final
 
 from argosy import logs
 from argosy.base.errors import UserError
-from argosy.deploy.chaos import fault_recording, journal, lapses, vocabulary
+from argosy.deploy.chaos import fault_recording, journal, lapses, links, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
+from argosy.deploy.chaos.hits import link_counts, misses
 from argosy.deploy.chaos.kinds import get_fault_kind
 from argosy.deploy.chaos.rootless_calls import HelperCall
 from argosy.deploy.linux import children, netns
@@ -45,8 +46,11 @@ def validate_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY
         raise FaultError(f"invalid duration of {for_s:g} s: must be between 0 and one week")
     until_s = real_host().clock.monotonic() + for_s if for_s else NO_EXPIRY
     cluster.check_supports_faults(fault.kind)
+    must_hit = fault.settings.get("must_hit")
     fault = get_fault_kind(fault.kind).validate(cluster, replace(vocabulary.normalize(fault), until_s=until_s))
     cluster.check_running()
+    if must_hit is not None:
+        fault = replace(fault, settings={**fault.settings, "must_hit": bool(must_hit)})
     return replace(fault, begun_s=real_host().clock.now())
 
 
@@ -75,6 +79,8 @@ def inject_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) 
         fault = journal.add_fault(cluster.layout, fault)
         fault_recording.record_fault(cluster.layout, fault, "begun")
         try:
+            if fault.kind in links.LINK_FAULT_KINDS:
+                link_counts.start(cluster.layout, fault)
             if fault.until_s or fault.kind in lapses.WATCHED_KINDS:
                 _start_healer(cluster.layout, fault)
             kind.apply(cluster, fault)
@@ -163,6 +169,9 @@ def _heal(cluster: LocalCluster, fault: Fault) -> None:
     journal.mark_injection_done(cluster.layout, fault)
     get_fault_kind(fault.kind).heal(cluster, fault)
     _stop_healer(cluster.layout, fault)
+    for miss in misses.find_link_misses(cluster.layout, [fault]):
+        if miss.is_certain:
+            fault_recording.record_fault(cluster.layout, fault, "struck", t=real_host().clock.now(), text=miss.text)
     fault_recording.record_fault(cluster.layout, fault, "healed")
     journal.remove_fault(cluster.layout, fault)
 

@@ -15,6 +15,7 @@ import msgspec
 from argosy.deploy.chaos import fault_recording, journal, links
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault
+from argosy.deploy.chaos.hits import link_counts
 from argosy.deploy.chaos.kinds import get_fault_kind, pause
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
@@ -62,6 +63,10 @@ def check_faults(cluster: LocalCluster) -> None:
     checked_s = checked.stat().st_mtime if checked.exists() else 0.0
     lapsed, warnings = links.inspect_link_faults(cluster)
     checked.touch()
+    links.count_hits(layout)
+    for fault in faults:
+        if fault.id in lapsed:
+            link_counts.mark_incomplete(layout, fault)
     is_repaired = False
     try:
         if lapsed:

@@ -12,8 +12,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
+
+from argosy.pod_network import nft_counters
 
 NFT_TABLE: Final = "argosy_chaos"
 PACKET_MARK_BASE: Final = 0x00C4A000
@@ -23,6 +25,8 @@ _RESOLUTION_RULES: Final = (
     "meta protocol arp accept",
     "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
 )
+_DATA: Final = ("meta protocol ip", "ip6 daddr != ff02::/16")
+"""The frames that count as a partition's hits. Every host also sends link-local multicast, which none needs."""
 
 
 @dataclass(frozen=True)
@@ -32,6 +36,8 @@ class PacketLossRule:
     source: str
     target: str
     percent: float
+    counter: str = field(default="", compare=False)
+    """The name of the counter of the frames that it drops, if any."""
 
 
 @dataclass(frozen=True)
@@ -45,6 +51,10 @@ class LinkFaults:
     """The veths that a delay relay reads, by member. The LAN namespace itself must ignore their frames."""
     second_ports: Mapping[str, str] | None = None
     """The devices that are about to replace a member's port or be replaced by it, and need the same rules."""
+    counted_pairs: Mapping[str, frozenset[tuple[str, str]]] = field(default_factory=dict)
+    """The blocked pairs of each partition, by the name of its counter."""
+    addresses: Mapping[str, str] = field(default_factory=dict)
+    """The IPv4 address of each member."""
 
 
 @dataclass(frozen=True)
@@ -79,8 +89,16 @@ def render_nft_script(
             chains.append(_Chain(f"away_{numbers[member]}", "ingress", device, ["drop"]))
     # Create the table first: nft has no "delete if it exists" before 1.0.8.
     table = f"netdev {NFT_TABLE}"
-    lines = _replace_chains(table, chains, listing) if chains else [f"delete table {table}"]
-    return "\n".join([f"table {table}", *lines]) + "\n"
+    if not chains:
+        return f"table {table}\ndelete table {table}\n"
+    counters = {*link_faults.counted_pairs, *(item.counter for item in link_faults.losses if item.counter)}
+    lines = [
+        f"table {table}",
+        *(f"add counter {table} {name}" for name in sorted(counters)),
+        *_replace_chains(table, chains, listing),
+        *(f"delete counter {table} {name}" for name in nft_counters.read_packets(listing) if name not in counters),
+    ]
+    return "\n".join(lines) + "\n"
 
 
 def _replace_chains(table: str, chains: Sequence[_Chain], listing: str) -> list[str]:
@@ -111,27 +129,41 @@ def _ingress_rules(member: str, link_faults: LinkFaults) -> list[str] | None:
     An empty list means that its frames only need to be marked with their sender. None means that they need no rules
     at all.
     """
-    lost = [_drop_rule(item.percent) for item in link_faults.losses if item.source == member and not item.target]
+    lost = [_drop_rule(item) for item in link_faults.losses if item.source == member and not item.target]
     needs_mark = any(source == member for source, _ in link_faults.blocked_pairs)
     needs_mark = needs_mark or any(item.source == member and item.target for item in link_faults.losses)
     return lost if lost or needs_mark else None
 
 
 def _egress_rules(member: str, numbers: Mapping[str, int], link_faults: LinkFaults) -> list[str]:
-    def drop_from(sources: set[str]) -> list[str]:
+    def match_from(sources: set[str], action: str) -> list[str]:
         marks = ", ".join(sorted(f"{PACKET_MARK_BASE + numbers[source]:#x}" for source in sources))
-        return [f"meta mark {{ {marks} }} drop"] if marks else []
+        return [f"meta mark {{ {marks} }} {action}"] if marks else []
+
+    def drop_from(sources: set[str], *matches: str) -> list[str]:
+        """Return the rules that drop these hosts' frames, after counting those that the member would have used."""
+        rules = []
+        for name, pairs in link_faults.counted_pairs.items():
+            own = {source for source in sources if (source, member) in pairs}
+            for match in (*_DATA, *matches):
+                rules += match_from(own, f'{match} counter name "{name}"')
+        return rules + match_from(sources, "drop")
 
     blocked = {source for source, target in link_faults.blocked_pairs if target == member and source in numbers}
     one_way = {source for source in blocked if (member, source) not in link_faults.blocked_pairs}
-    rules = drop_from(blocked - one_way)
+    # A sender that cannot resolve the member's address sends it nothing else.
+    requests = [f"arp daddr ip {address}"] if (address := link_faults.addresses.get(member)) else []
+    rules = drop_from(
+        blocked - one_way, *requests, "ip6 saddr != :: ip6 daddr ff02::/16 icmpv6 type nd-neighbor-solicit"
+    )
     for item in link_faults.losses:
         if item.target == member and (not item.source or item.source in numbers):
             which = f"meta mark {PACKET_MARK_BASE + numbers[item.source]:#x} " if item.source else ""
-            rules.append(which + _drop_rule(item.percent))
+            rules.append(which + _drop_rule(item))
     return [*rules, *_RESOLUTION_RULES, *drop_from(one_way)] if one_way else rules
 
 
-def _drop_rule(percent: float) -> str:
-    steps = round(percent * LOSS_RESOLUTION / 100)
-    return "drop" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} drop"
+def _drop_rule(loss: PacketLossRule) -> str:
+    steps = round(loss.percent * LOSS_RESOLUTION / 100)
+    drop = f'counter name "{loss.counter}" drop' if loss.counter else "drop"
+    return drop if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} {drop}"

@@ -17,16 +17,21 @@ from typing import Any, Final
 
 import msgspec
 
+from argosy.base.errors import UserError
 from argosy.deploy.chaos import delay_relay_processes, journal, link_rules, link_shaping
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
+from argosy.deploy.chaos.hits import link_counts, link_readings
 from argosy.deploy.chaos.link_rules import LinkFaults, PacketLossRule
 from argosy.deploy.chaos.link_shaping import LinkShaping
 from argosy.deploy.chaos.vocabulary import EGRESS, INGRESS, direction_of
 from argosy.deploy.linux import netns
 from argosy.deploy.network.lan import BRIDGE_NAME, veth_name
+from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.pod_network import nft_counters
+from argosy.pod_network.kernel import KernelError
 from argosy.shaping.ceiling import OVERFLOWED
 from argosy.shaping.shape import Shape
 
@@ -45,11 +50,14 @@ class _Observed(msgspec.Struct):
 
 def compute_link_faults(faults: Iterable[Fault], members: Collection[str] = ()) -> LinkFaults:
     """Compute the partitions and packet loss that these faults call for. `members` are the LAN's current hosts."""
-    cuts: set[tuple[str, str]] = set()
+    blocked: set[tuple[str, str]] = set()
+    counted: dict[str, frozenset[tuple[str, str]]] = {}
     losses: list[PacketLossRule] = []
     for fault in faults:
+        counter = link_counts.counter_name(fault) if fault.id else ""
         direction = direction_of(fault)
         if fault.kind == PARTITION:
+            cuts: set[tuple[str, str]] = set()
             groups: list[list[str]] = fault.settings["groups"]
             if fault.settings.get("isolates"):  # Also from the hosts that were added since.
                 groups = [groups[0], [each for each in (*groups[1], *members) if each not in groups[0]]]
@@ -57,14 +65,16 @@ def compute_link_faults(faults: Iterable[Fault], members: Collection[str] = ()) 
                 for right in groups[number + 1 :]:
                     cuts |= set() if direction == INGRESS else {(one, two) for one in left for two in right}
                     cuts |= set() if direction == EGRESS else {(two, one) for one in left for two in right}
+            blocked |= cuts
+            counted |= {counter: frozenset(cuts)} if counter else {}
         elif fault.kind == LOSS:
             for member in fault.settings["members"]:
                 for other in fault.settings["others"] or [""]:
                     if direction != INGRESS:
-                        losses.append(PacketLossRule(member, other, fault.settings["percent"]))
+                        losses.append(PacketLossRule(member, other, fault.settings["percent"], counter))
                     if direction != EGRESS:
-                        losses.append(PacketLossRule(other, member, fault.settings["percent"]))
-    return LinkFaults(frozenset(cuts), tuple(losses))
+                        losses.append(PacketLossRule(other, member, fault.settings["percent"], counter))
+    return LinkFaults(frozenset(blocked), tuple(losses), counted_pairs=counted)
 
 
 def compute_link_shaping(faults: Iterable[Fault]) -> dict[str, LinkShaping]:
@@ -117,6 +127,7 @@ def apply_link_faults(cluster: LocalCluster, changed: Iterable[str]) -> None:
     if layout.netns_name("lan") not in netns.list_namespaces():
         return
     _checkpoint(layout).unlink(missing_ok=True)
+    count_hits(layout)
     faults = _list_faults(layout)
     shapes = compute_link_shaping(faults)
     here = list_devices(layout.netns_name("lan"))
@@ -139,7 +150,25 @@ def apply_link_faults(cluster: LocalCluster, changed: Iterable[str]) -> None:
             delay_relay_processes.stop_relay(layout, member)
     _replace_rules(cluster, faults, ())
     if faults:
+        count_hits(layout, faults)
         _checkpoint(layout).write_bytes(msgspec.json.encode(_observe(cluster, shapes)))
+
+
+def count_hits(layout: Layout, faults: Iterable[Fault] | None = None) -> None:
+    """Add the latest hits of these network faults, by default including those being healed, to their counts.
+
+    The caller holds the journal's lock.
+    """
+    faults = journal.list_faults(layout) if faults is None else list(faults)
+    dropping = [fault for fault in faults if fault.kind in (PARTITION, LOSS)]
+    shaping = [fault for fault in faults if fault.kind in (DELAY, RATE)]
+    readings = link_readings.read_dropped(dropping, _list_rules(layout) if dropping else "")
+    try:
+        readings |= link_readings.read_shaped(layout, shaping)
+    except (UserError, KernelError):  # A link is being recreated, which must not keep a fault from healing.
+        for fault in shaping:
+            link_counts.mark_incomplete(layout, fault)
+    link_counts.add_readings(layout, readings)
 
 
 def inspect_link_faults(cluster: LocalCluster) -> tuple[dict[str, str], dict[str, str]]:
@@ -208,6 +237,7 @@ def _replace_rules(cluster: LocalCluster, faults: list[Fault], moving: Collectio
         compute_link_faults(faults, members),
         relayed_veths={member: veth_name(member) for member in relayed if member not in moving},
         second_ports={member: veth_name(member) for member in relayed if member in moving},
+        addresses={each.name: each.ip for each in build_topology(cluster.layout, cluster.config).network_members},
     )
     ports = {member: _port(member, is_relayed=member in relayed) for member in present}
     numbers = {member: number for number, member in enumerate(members, start=1)}
@@ -221,7 +251,7 @@ def _replace_rules(cluster: LocalCluster, faults: list[Fault], moving: Collectio
 
 def _observe(cluster: LocalCluster, shaped: Iterable[str]) -> _Observed:
     layout = cluster.layout
-    rules = _list_rules(layout)
+    rules = nft_counters.without_values(_list_rules(layout))
     identity = {"": os.stat(layout.netns_path("lan")).st_ino}
     here = _list_links(layout.netns_name("lan"))
     identity |= {

@@ -300,7 +300,7 @@ def status(
     kubeconfig: target.KubeconfigOption = "",
     context: target.ContextOption = "",
 ) -> None:
-    """List the active faults, and how often each API fault has fired."""
+    """List the active faults, and how often each has hit something."""
     from argosy.deploy.chaos import inject, journal
     from argosy.deploy.spec.layout import Layout
 
@@ -326,13 +326,18 @@ def heal(
             help="Faults from `argosy chaos status`, or components. Defaults to all faults.", metavar="[FAULT…]"
         ),
     ] = None,
+    must_hit: Annotated[
+        bool, typer.Option("--must-hit", help="Exit with code 1 if a network, HTTP or volume fault hit nothing.")
+    ] = False,
     name: target.NameOption = "",
     kubeconfig: target.KubeconfigOption = "",
     context: target.ContextOption = "",
 ) -> None:
     """Heal some or all of the active faults."""
     from argosy.deploy.chaos import inject
+    from argosy.deploy.chaos.fault import FaultError
     from argosy.deploy.chaos.healing import heal_all_kinds
+    from argosy.deploy.chaos.hits.misses import find_link_misses, find_misses
     from argosy.deploy.chaos.kinds import get_fault_kind
     from argosy.deploy.spec.layout import Layout
 
@@ -350,6 +355,13 @@ def heal(
         print(f"Warning: {healed.warning}.", file=sys.stderr)
     elif not healed.faults and not healed.objects:
         print("No active faults.")
+    misses = [*(find_link_misses(cluster.layout, healed.faults) if cluster else ()), *find_misses(healed.objects)]
+    failures = [miss.text for miss in misses if must_hit or miss.must_hit]
+    for miss in misses:
+        if miss.is_reported and miss.text not in failures:
+            print(f"Warning: {miss.text}.")
+    if failures:
+        raise FaultError("; ".join(failures))
 
 
 def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], for_: str, dry_run: bool) -> None:

@@ -17,7 +17,9 @@ OVERDUE_S: Final = 10.0
 
 def fault_to_json(fault: Fault, cluster: str) -> dict[str, Any]:
     """Convert a fault to its entry in the `-o json` output."""
+    from argosy.deploy.chaos.hits.link_counts import read_hits
     from argosy.deploy.chaos.kinds import get_fault_kind
+    from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
     from argosy.objects.times import rfc3339
 
@@ -32,6 +34,7 @@ def fault_to_json(fault: Fault, cluster: str) -> dict[str, Any]:
         "what": get_fault_kind(fault.kind).describe(fault),
         "since": rfc3339(fault.begun_s),
         "heals_in_s": None if left_s is None else round(left_s, 1),
+        "hits": read_hits(Layout(cluster), fault).exact,
         "warnings": list_warnings([fault], cluster) + ([overdue] if is_overdue else []),
     }
 
@@ -71,7 +74,7 @@ def object_to_json(fault: JsonObject) -> dict[str, Any]:
 
 
 def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
-    from argosy.objects.chaos import lapses, pod_faults
+    from argosy.objects.chaos import hits, lapses, pod_faults
 
     status, left_s = fault["status"], pod_faults.remaining_s(fault, now_s)
     pods = pod_faults.affected_pods(fault)
@@ -85,8 +88,12 @@ def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
         "heals_in_s": None if left_s is None else round(max(0.0, left_s), 1),
         "phase": status.get("phase"),
         "pods": pods,
+        "hits": status.get("hits"),
         "lapses": [{**each, "duration_s": lapses.lapse_duration_s(each)} for each in lapses.list_lapses(fault)],
-        "warnings": status.get("warnings") or [],
+        "warnings": [
+            *(status.get("warnings") or ()),
+            *([f"it {miss}"] if (miss := hits.describe_miss(fault)) else ()),
+        ],
     }
 
 
@@ -96,19 +103,27 @@ def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject
     Each fault without an expiry is shown with the `argosy chaos heal` command that ends it. That command names
     `cluster`. If `cluster` is empty, the command-line flags in `its_flag` are appended to the command instead.
     """
+    from argosy.deploy.chaos.hits.misses import find_misses
+
     its_flag = cluster_name_flag(cluster) if cluster else its_flag
-    lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]
+    lines = [("FAULT", "KIND", "SINCE", "HEALS", "HITS", "WHAT")]
     items = [fault_to_json(fault, cluster) for fault in faults]
     for item in (*items, *map(object_to_json, objects)):
         left_s = item["heals_in_s"]
         heals = f"`argosy chaos heal {item['id']}{its_flag}`" if left_s is None else f"in {left_s:.0f} s"
         if item.get("phase") == "Finished":
             heals = "finished"
-        lines.append((item["id"], item["kind"], item["since"], heals, item["what"]))
+        count = item.get("hits", item.get("fired"))
+        lines.append(
+            (item["id"], item["kind"], item["since"], heals, "-" if count is None else str(count), item["what"])
+        )
     print_table(lines)
     for text in (text for item in items for text in item["warnings"]):
         print(f"Warning: {text}.")
     print_lapses(objects)
+    for miss in find_misses(objects):
+        if miss.is_certain:
+            print(f"Warning: {miss.text}.")
 
 
 def print_lapses(objects: Sequence[JsonObject]) -> None:

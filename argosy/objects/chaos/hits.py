@@ -63,9 +63,11 @@ def reported_by(fault: JsonObject, node: str) -> Hits | None:
 
 def count_hits(fault: JsonObject) -> Hits:
     """Return the hits that the nodes have reported. They are final once `is_settled` holds."""
+    if not unit_of(fault):
+        return UNKNOWN
     status = meta.status(fault)
     nodes = {pod["node"] for pod in status.get("pods") or () if pod.get("state") == pod_faults.APPLIED}
-    total = NONE if unit_of(fault) else UNKNOWN
+    total = NONE
     for node in nodes.union(status.get("hitsByNode") or ()):
         total = total.plus(reported_by(fault, node) or UNKNOWN)
     return total

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import warnings
 
-from argosy.deploy.chaos.fault_objects import FaultObjects, LastVersion
-from argosy.deploy.chaos.misses import find_misses, report_misses
+from argosy.deploy.chaos.fault_objects import FaultObjects, LastVersion, last_versions
+from argosy.deploy.chaos.hits.misses import find_misses, report_misses
 from argosy.objects import meta
 from argosy.objects.chaos import pod_faults
 from argosy.objects.chaos.hits import count_hits
@@ -26,7 +26,7 @@ class InjectedPodFault:
 
     def __init__(self, objects: FaultObjects, fault: JsonObject) -> None:
         self._objects = objects
-        self._final = objects.healed.setdefault(meta.uid(fault), LastVersion())
+        self._final = last_versions.setdefault(meta.uid(fault), LastVersion())
         self.fault = fault
 
     @property

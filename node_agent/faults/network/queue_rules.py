@@ -15,35 +15,43 @@ from argosy.node_agent.faults.network.rules import CONTENT_MARK, HEADERS_MARK, M
 from argosy.pod_network.kernel import KernelError, run_command
 
 CHAIN: Final = "ARGOSY-FAULTS"
-_RULES: Final = (
-    *(f"{hook} -j {CHAIN}" for hook in ("INPUT", "POSTROUTING")),
-    *(
-        f"{CHAIN} -m mark --mark {mark:#x}/{MARK_MASK:#x} -j NFQUEUE --queue-num {queue} --queue-bypass"
-        for mark, queue in ((HEADERS_MARK, HEADERS_QUEUE), (CONTENT_MARK, CONTENT_QUEUE))
-    ),
+_QUEUEING: Final = tuple(
+    f"{CHAIN} -m mark --mark {mark:#x}/{MARK_MASK:#x} -j NFQUEUE --queue-num {queue} --queue-bypass"
+    for mark, queue in ((HEADERS_MARK, HEADERS_QUEUE), (CONTENT_MARK, CONTENT_QUEUE))
 )
+_RULES: Final = {
+    table: (*(f"{hook} -j {CHAIN}" for hook in hooks), *_QUEUEING)
+    for table, hooks in (("mangle", ("INPUT", "POSTROUTING")), ("raw", ("PREROUTING", "OUTPUT")))
+}
+"""The rules by table. Only pings are marked early enough for `raw`."""
 
 
 def are_installed(version: int) -> bool:
     """Return whether the rules of an IP version are in place."""
-    listed = _list(version)
-    return all(f"-A {rule}\n" in listed for rule in _RULES)
+    return all(_is_filled(version, table) for table in _RULES)
 
 
 def install(version: int) -> None:
     """Add the rules of an IP version unless they are in place. Raises KernelError."""
-    if not are_installed(version):
-        _replace(version, [f":{CHAIN} - [0:0]", *(f"-I {rule}" for rule in _RULES)])
+    for table, rules in _RULES.items():
+        if not _is_filled(version, table):
+            _replace(version, table, [f":{CHAIN} - [0:0]", *(f"-I {rule}" for rule in rules)])
 
 
 def remove() -> None:
     """Remove the rules of both IP versions. Raises KernelError."""
     for version in (4, 6):
-        _replace(version, [])
+        for table in _RULES:
+            _replace(version, table, [])
 
 
-def _replace(version: int, rules: list[str]) -> None:
-    listed = _list(version)
+def _is_filled(version: int, table: str) -> bool:
+    listed = _list(version, table)
+    return all(f"-A {rule}\n" in listed for rule in _RULES[table])
+
+
+def _replace(version: int, table: str, rules: list[str]) -> None:
+    listed = _list(version, table)
     unused = [
         chain for chain in re.findall(rf"^-N ({CHAIN}\S*)", listed, re.MULTILINE) if chain != CHAIN or not rules
     ]
@@ -54,12 +62,12 @@ def _replace(version: int, rules: list[str]) -> None:
         *(f"-X {chain}" for chain in unused),
     ]
     if lines:
-        run_command([f"{_program(version)}-restore", "--noflush", "-w", "5"], ["*mangle", *lines, "COMMIT"])
+        run_command([f"{_program(version)}-restore", "--noflush", "-w", "5"], [f"*{table}", *lines, "COMMIT"])
 
 
-def _list(version: int) -> str:
+def _list(version: int, table: str) -> str:
     with contextlib.suppress(KernelError):  # The machine may not support this IP version at all.
-        return run_command([_program(version), "-w", "5", "-t", "mangle", "-S"])
+        return run_command([_program(version), "-w", "5", "-t", table, "-S"])
     return ""
 
 

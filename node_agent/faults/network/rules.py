@@ -7,6 +7,9 @@ therefore real addresses, also between pods of one node. A selected packet goes 
 - If exactly one fault shapes it and netem can, its priority names an ifb device, through which it then leaves.
 - Otherwise its mark sends it to the relay (`queue_rules.py`), which applies all the faults that select it.
 
+Pings are selected before conntrack sees them. While the relay holds the first packet of a flow, each further one gets
+a conntrack entry of its own. The kernel later merges those of UDP, but drops the packets of ICMP.
+
 Tables are flushed instead of recreated, because removing a hook drops the packets that the relay is holding. Sets
 that select packets are replaced instead of changed, because a packet in the old rules would see the new elements.
 A set is filled in an earlier transaction than the one that starts to use it, because some kernels, such as Linux
@@ -43,6 +46,7 @@ _HAS_CLASS: Final = f"meta priority & ffff:0 == {_CLASS}:0"
 _BRIDGED: Final = f"{_CLASS}:0"
 _TO_RELAY: Final = f"meta mark set meta mark | {HEADERS_MARK:#x}"
 _IS_FOR_RELAY: Final = f"meta mark & {MARK_MASK:#x} == {{ {HEADERS_MARK:#x}, {CONTENT_MARK:#x} }}"
+_PINGS: Final = ("icmp type echo-request", "icmpv6 type echo-request")
 _ENDS: Final = {"Egress": ("saddr", "daddr"), "Ingress": ("daddr", "saddr")}
 """The fields that hold the address of the pod and of its peer, by direction."""
 _PROTOCOLS: Final = {4: "ip", 6: "ip6"}
@@ -91,15 +95,22 @@ def _replace_rules(injections: Sequence[Injection], links: NetemLinks, live_set:
     table = f"inet {TABLE}"
     lines = [f"flush table {table}"]
     lines += _add_chain(table, "select", "", list(_select(injections, links, live_set)))
+    # netem delays a packet after conntrack has confirmed its flow, but routing would erase a priority set this early.
+    early = () if links.shapers else _PINGS
+    after = [f"{_IS_FOR_RELAY} meta mark set meta mark & 0x00ffffff"]  # A tunnel's outer packet inherits the mark.
+    for hook in ("prerouting", "output"):
+        lines += _add_chain(
+            table, f"before-{hook}", f"{hook} priority raw - 1", [f"{each} jump select" for each in early]
+        )
+        lines += _add_chain(table, f"after-{hook}", f"{hook} priority raw + 1", after)
     for hook, cannot_divert in (("input", ""), ("postrouting", f"oif != @{exits_set}")):
         before = [
+            *(f"{each} accept" for each in early),
             "jump select",
             f"{_HAS_CLASS} {cannot_divert} meta priority != {_BRIDGED} {_TO_RELAY}",
             f"{_HAS_CLASS} {_IS_FOR_RELAY} meta priority set none",
         ]
         lines += _add_chain(table, f"before-{hook}", f"{hook} priority mangle - 1", before)
-        # A tunnel's outer packet inherits the mark, and would be queued again.
-        after = [f"{_IS_FOR_RELAY} meta mark set meta mark & 0x00ffffff"]
         lines += _add_chain(table, f"after-{hook}", f"{hook} priority mangle + 1", after)
     return lines + (divert_to_netem(links) if links.exits else [])
 

@@ -13,8 +13,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from argosy.chaos import FaultNeverFired, NoHitsWarning
 from argosy.cli.faults.report import fault_to_json
-from argosy.deploy.chaos import delay_relay_processes, inject, lapses, links
+from argosy.deploy.chaos import delay_relay_processes, inject, journal, lapses, links
 from argosy.deploy.chaos.api import Chaos
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
@@ -176,7 +177,7 @@ def test_bulk_data_crosses_a_delayed_link_intact(layout: Layout, chaos: Chaos) -
 
 
 def test_rate_limit_is_applied_and_removed(layout: Layout, chaos: Chaos) -> None:
-    with chaos.rate("etcd-1", bits_per_s=4_000_000):
+    with chaos.rate("etcd-1", bits_per_s=4_000_000, must_hit=False):
         shown = netns.run_command(["tc", "-n", layout.netns_name("lan"), "qdisc", "show", "dev", "v-etcd-1"])
         assert "rate 4Mbit" in shown
         assert "rate 4Mbit" in netns.run_command(
@@ -250,6 +251,32 @@ def test_lapses_are_repaired_and_reported(layout: Layout, chaos: Chaos) -> None:
     with pytest.warns(match="removed or changed its packet rules"):
         cut.heal()
     assert len(lapses.read_notices(layout)) == 2
+
+
+@pytest.mark.filterwarnings("error::argosy.chaos.NoHitsWarning")
+def test_each_fault_counts_only_its_own_hits(layout: Layout, chaos: Chaos) -> None:
+    idle = chaos.partition("node-1", peers=["cp-1"])
+    with chaos.partition("etcd-1", peers=["etcd-2"], one_way=True) as cut, open_udp(layout, "etcd-1") as sender:
+        for _ in range(3):
+            sender.sendto(b"lost", (ADDRESSES["etcd-2"], PORT))
+        with chaos.loss("etcd-1", percent=100, peers=["cp-1"]) as lossy:
+            assert is_cut_off(layout, "etcd-1", "cp-1")
+        assert can_connect(layout, "node-1", "etcd-2")
+        with chaos.delay("cp-1", delay_ms=1, direction="ingress") as slow:
+            assert can_connect(layout, "etcd-2", "cp-1")
+    assert cut.hits == 3 and lossy.hits
+    with pytest.warns(NoHitsWarning, match="hit no packet") as caught:
+        idle.heal()
+    assert (idle.hits, caught[0].filename) == (0, __file__) and slow.hits
+    with chaos.partition("node-1", peers=["etcd-1"], must_hit=True):
+        assert is_cut_off(layout, "node-1", "etcd-1"), "only the requests for its address are dropped"
+
+
+def test_a_fault_that_must_hit_fails_even_after_it_has_expired(layout: Layout, chaos: Chaos) -> None:
+    chaos.partition("node-1", peers=["cp-1"], for_s=0.1, must_hit=True)
+    assert wait_until(lambda: not journal.list_faults(layout), CONNECT_TIMEOUT_S)
+    with pytest.raises(FaultNeverFired, match=r"node-1 \| cp-1\) hit no packet"):
+        Chaos(layout.name).heal()
 
 
 def test_a_hung_relay_is_replaced_and_reported(layout: Layout, chaos: Chaos) -> None:

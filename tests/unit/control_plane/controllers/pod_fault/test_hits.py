@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from argosy.chaos import FaultNeverFired, NoHitsWarning
-from argosy.deploy.chaos.misses import find_misses, report_misses
+from argosy.deploy.chaos.hits.misses import find_misses, report_misses
 from argosy.deploy.chaos.pods.waiting import wait_until_healed
 from argosy.node_agent.faults.hit_counters import HitCounters, HitFiles
 from argosy.objects import meta

@@ -15,11 +15,15 @@ from pathlib import Path
 import pytest
 
 from argosy.base.descriptors import wait_readable
+from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.node_agent.faults import hangs
 from argosy.node_agent.faults.effect import Outcome
+from argosy.node_agent.faults.hit_counters import HitFiles
+from argosy.node_agent.faults.injection import Subject
 from argosy.node_agent.faults.network import effect, netem_links
 from argosy.node_agent.faults.workers import Workers
+from argosy.objects.chaos.hits import Hits
 from argosy.shaping.shape import MAX_HELD_PACKETS
 from tests.nft_log import NftLog
 from tests.pod_lab import ADDRESSES, SERVICES, TIMEOUT_S, Lab, measure_bits_per_s, on_pod, open_lab, transit_s
@@ -145,6 +149,45 @@ def test_delays_add_up_unless_exclusive_and_select_by_peer_and_port(lab: Lab) ->
     assert_delays(*service, 1)
 
 
+@pytest.mark.parametrize(("source", "target"), [("a", "b"), ("a", "far"), ("a", "node"), ("node", "a"), ("far", "a")])
+def test_a_delay_loses_no_ping_and_delays_each_once(lab: Lab, source: str, target: str) -> None:
+    direction = "Egress" if source == "a" else "Ingress"
+    assert lab.apply(on_pod("slow", DELAY, direction)) == {}
+    for address, family, protocol, request, reply in (
+        (ADDRESSES[target][0], socket.AF_INET, socket.IPPROTO_ICMP, 8, 0),
+        (ADDRESSES[target][1], socket.AF_INET6, socket.IPPROTO_ICMPV6, 128, 129),
+    ):
+        netns.set_sysctls(lab.path(source), {"ipv4/ping_group_range": "0 0"})
+        with netns.enter_namespace(lab.path(source)):
+            ping = lab.sockets.enter_context(socket.socket(family, socket.SOCK_DGRAM, protocol))
+        ping.settimeout(TIMEOUT_S)
+        start_s = time.monotonic()
+        for number in range(5):
+            ping.sendto(struct.pack(">B5xH", request, number), (address, 0))
+        assert [struct.unpack(">B5xH", ping.recv(8)) for _ in range(5)] == [(reply, number) for number in range(5)]
+        assert time.monotonic() - start_s >= DELAY_S
+
+
+def test_hits_are_counted_across_changes_and_injectors(lab: Lab, tmp_path: Path) -> None:
+    files = HitFiles(str(tmp_path))
+    (far, _), (near, near_server) = lab.connect("far"), lab.connect("b")
+    faults = [
+        on_pod(name, effects, peers=peers, hits_path=files.path(Subject(name, "a")))
+        for name, effects, peers in (
+            ("cut", PARTITION, ADDRESSES["far"]),
+            ("slow", DELAY, ADDRESSES["b"]),
+            ("idle", PARTITION, ("10.7.0.1",)),
+        )
+    ]
+    for active in (faults, faults[:2], faults[:1], faults):
+        lab.restart_injector()
+        assert lab.apply(*active) == {}
+        far.send(b"lost")
+        transit_s(near, near_server)
+    lab.apply()
+    assert files.collect({"cut", "slow", "idle"}) == {"cut": Hits(4), "slow": Hits(3), "idle": Hits(0)}
+
+
 def test_jitter_loss_duplicates_and_bandwidth(lab: Lab) -> None:
     sent = list(range(100))
 
@@ -241,15 +284,20 @@ def test_a_partition_holds_when_the_relay_cannot_start(lab: Lab, monkeypatch: py
     assert not arrives(*pair)
 
 
-def test_dns_fails_over_udp_and_tcp(lab: Lab) -> None:
+def test_dns_fails_over_udp_and_tcp(lab: Lab, tmp_path: Path) -> None:
     record = struct.pack(">HHHIH4x", 0xC00C, 1, 1, 0, 4)
     response = struct.pack(">6H", 7, 0x8180, 1, 1, 0, 0) + b"\2db\0\0\1\0\1" + record
-    assert lab.apply(on_pod("dns", {"dnsError": {"patterns": ["db"]}}, "Ingress")) == {}
+    files = HitFiles(str(tmp_path))
+    counter = files.path(Subject("dns", "a"))
+    assert lab.apply(on_pod("dns", {"dnsError": {"patterns": ["db"]}}, "Ingress", hits_path=counter)) == {}
     for path in (("far", SERVICES["far"]), ("b", ADDRESSES["b"][1])):
         for kind, prefix in ((socket.SOCK_DGRAM, b""), (socket.SOCK_STREAM, len(response).to_bytes(2))):
             client, server = lab.connect(*path, kind, 53)
             server.send(prefix + response)
             assert client.recv(512).startswith(prefix + struct.pack(">4H", 7, 0x8182, 1, 0))
+            server.send(prefix + response.replace(b"db", b"ok"))
+            assert client.recv(512) == prefix + response.replace(b"db", b"ok")
+    assert files.collect({"dns"}) == {"dns": Hits(4)}
 
 
 @pytest.mark.skipif(not netem_links.is_supported(), reason="the kernel has no netem")

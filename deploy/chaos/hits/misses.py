@@ -7,8 +7,12 @@ import warnings
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from argosy.deploy.chaos.fault import NoHitsWarning
+from argosy.deploy.chaos.fault import Fault, NoHitsWarning
+from argosy.deploy.chaos.hits import link_counts
 from argosy.deploy.chaos.injected_api_fault import FaultNeverFired
+from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.links import LINK_FAULT_KINDS
+from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
 from argosy.objects.chaos import hits, pod_faults
 from argosy.objects.types import JsonObject
@@ -21,6 +25,11 @@ class Miss(NamedTuple):
     is_certain: bool
     """False if hits may have gone uncounted, which matters only if the fault must hit."""
     must_hit: bool | None
+
+    @property
+    def is_reported(self) -> bool:
+        """Whether the user should hear of it."""
+        return self.is_certain if self.must_hit is None else self.must_hit
 
     @staticmethod
     def of_uncounted(subject: str, must_hit: bool | None) -> Miss:
@@ -39,13 +48,27 @@ def find_misses(objects: Iterable[JsonObject]) -> list[Miss]:
     return found
 
 
+def find_link_misses(layout: Layout, faults: Iterable[Fault]) -> list[Miss]:
+    """Return the misses among healed faults on a cluster's components."""
+    found = []
+    for fault in faults:
+        if fault.kind in LINK_FAULT_KINDS and not (counted := link_counts.read_hits(layout, fault)).total:
+            subject = f"fault {fault.id} ({get_fault_kind(fault.kind).describe(fault)})"
+            text = f"{subject} hit no packet: these hosts had no such traffic while it was active"
+            if (percent := fault.settings.get("percent", 100)) < 100:
+                text += f"; or chance spared them all at {percent:g}%"
+            must_hit = fault.settings.get("must_hit")
+            found.append(Miss(text, True, must_hit) if counted.is_complete else Miss.of_uncounted(subject, must_hit))
+    return found
+
+
 def report_misses(misses: Iterable[Miss], error: BaseException | None = None) -> None:
     """Warn of the misses, or raise FaultNeverFired for those that must hit.
 
     If `error` is already being raised, they become its notes, so that they cannot replace it.
     """
     __tracebackhide__ = True
-    reported = [each for each in misses if each.must_hit or (each.must_hit is None and each.is_certain)]
+    reported = [each for each in misses if each.is_reported]
     if error is not None:
         for miss in reported:
             error.add_note(miss.text)
@@ -58,8 +81,8 @@ def report_misses(misses: Iterable[Miss], error: BaseException | None = None) ->
 
 
 def _caller_level() -> int:
-    """Return the `stacklevel` at which a warning names the code that called into this package."""
+    """Return the `stacklevel` at which a warning names the code that called into fault injection."""
     frame, level = sys._getframe(1), 1
-    while frame.f_back and frame.f_globals.get("__name__", "").startswith(__package__):
+    while frame.f_back and frame.f_globals.get("__name__", "").startswith("argosy.deploy.chaos."):
         frame, level = frame.f_back, level + 1
     return level
