@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from argosy.objects import durations, meta
@@ -11,6 +12,9 @@ from argosy.objects.types import JsonObject
 GROUP: Final = "chaos-mesh.org"
 VERSION: Final = "v1alpha1"
 SCHEDULE: Final = "Schedule"
+WORKFLOW: Final = "Workflow"
+WORKFLOW_NODE: Final = "WorkflowNode"
+STATUS_CHECK: Final = "StatusCheck"
 TEMPLATE_FIELDS: Final = {
     "PodChaos": "podChaos",
     "NetworkChaos": "networkChaos",
@@ -29,10 +33,12 @@ UNSUPPORTED_TEMPLATE_FIELDS: Final = {
     "KernelChaos": "kernelChaos",
     "PhysicalMachineChaos": "physicalmachineChaos",
     "TimeChaos": "timeChaos",
-    "Workflow": "workflow",
 }
-SUPPORTED_KINDS: Final = (*TEMPLATE_FIELDS, SCHEDULE)
-UNSUPPORTED_KINDS: Final = (*UNSUPPORTED_TEMPLATE_FIELDS, "PhysicalMachine", "RemoteCluster", "StatusCheck")
+SCHEDULED_FIELDS: Final = {**TEMPLATE_FIELDS, WORKFLOW: "workflow"}
+"""The kinds that a Schedule can create, each with the field that holds its template."""
+WORKFLOW_KINDS: Final = (WORKFLOW, WORKFLOW_NODE, STATUS_CHECK)
+SUPPORTED_KINDS: Final = (*TEMPLATE_FIELDS, SCHEDULE, *WORKFLOW_KINDS)
+UNSUPPORTED_KINDS: Final = (*UNSUPPORTED_TEMPLATE_FIELDS, "PhysicalMachine", "RemoteCluster")
 ENDS_WITH_CONTAINER: Final = ("StressChaos", "IOChaos")
 """The kinds that Chaos Mesh runs inside a container, so that its restart ends the fault."""
 
@@ -98,7 +104,20 @@ def seconds_left(experiment: JsonObject, now_s: float) -> float | None:
 def experiment_spec(obj: JsonObject) -> JsonObject:
     """Return an experiment's spec, or the template that a Schedule creates experiments from."""
     spec = meta.spec(obj)
-    return spec.get(TEMPLATE_FIELDS.get(spec.get("type", ""), "")) or {} if obj["kind"] == SCHEDULE else spec
+    return spec.get(SCHEDULED_FIELDS.get(spec.get("type", ""), "")) or {} if obj["kind"] == SCHEDULE else spec
+
+
+def list_steps(kind: str, spec: JsonObject) -> Iterator[tuple[str, JsonObject]]:
+    """Yield the kind and spec of each experiment and StatusCheck that a valid spec runs, and "Task" for each Task."""
+    if kind == WORKFLOW:
+        for template in spec["templates"]:
+            yield from list_steps(WORKFLOW_NODE, {**template, "type": template["templateType"]})
+    elif kind in (SCHEDULE, WORKFLOW_NODE):
+        fields = {**SCHEDULED_FIELDS, SCHEDULE: "schedule", STATUS_CHECK: "statusCheck", "Task": "task"}
+        if spec["type"] in fields:
+            yield from list_steps(spec["type"], spec[fields[spec["type"]]])
+    else:
+        yield kind, spec
 
 
 def pod_selections(spec: JsonObject) -> dict[str, JsonObject]:
@@ -121,6 +140,7 @@ def selected_namespaces(selection: JsonObject, own_namespace: str) -> list[str]:
 
 
 def affected_namespaces(obj: JsonObject) -> list[str]:
-    """Return every namespace whose pods an experiment or a Schedule can affect."""
-    selections = pod_selections(experiment_spec(obj)).values()
+    """Return every namespace whose pods the experiments of a valid object can affect."""
+    specs = [spec for kind, spec in list_steps(obj["kind"], meta.spec(obj)) if kind in TEMPLATE_FIELDS]
+    selections = [each for spec in specs for each in pod_selections(spec).values()]
     return sorted({name for each in selections for name in selected_namespaces(each, meta.namespace(obj))})

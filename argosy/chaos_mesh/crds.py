@@ -20,9 +20,10 @@ from argosy.chaos_mesh.schema_parts import (
     object_of,
     strings,
 )
+from argosy.chaos_mesh.workflows import schemas
 from argosy.objects.types import JsonObject
 
-SCHEMA_VERSION: Final = "2"
+SCHEMA_VERSION: Final = "3"
 """Increase this when a schema changes, so that existing clusters get the new one."""
 MAX_ITEMS: Final = 1000
 MAX_WORKERS: Final = 64
@@ -149,18 +150,21 @@ _EXPERIMENT_STATUS: Final = object_of(
         "warnings": list_of(STRING),
     }
 )
-_SCHEDULE_SPEC: Final = object_of(
-    {
-        **strings("schedule", "type"),
-        "startingDeadlineSeconds": {**integer(1), "nullable": True},
-        "concurrencyPolicy": {**enum("Forbid", "Allow"), "default": "Forbid"},
-        "historyLimit": integer(1),
-        **{field: _SPECS[kind] for kind, field in api.TEMPLATE_FIELDS.items()},
-        **dict.fromkeys(api.UNSUPPORTED_TEMPLATE_FIELDS.values(), ANY_OBJECT),
-    },
-    "schedule",
-    "type",
-)
+_TEMPLATES: Final = {
+    **{field: _SPECS[kind] for kind, field in api.TEMPLATE_FIELDS.items()},
+    **dict.fromkeys(api.UNSUPPORTED_TEMPLATE_FIELDS.values(), ANY_OBJECT),
+}
+_SCHEDULE_FIELDS: Final = {
+    **strings("schedule", "type"),
+    "startingDeadlineSeconds": {**integer(1), "nullable": True},
+    "concurrencyPolicy": {**enum("Forbid", "Allow"), "default": "Forbid"},
+    "historyLimit": integer(1),
+    **_TEMPLATES,
+}
+_SCHEDULE_STEP: Final = object_of(_SCHEDULE_FIELDS, "schedule", "type")
+_WORKFLOW_SPEC: Final = schemas.build_workflow_spec(_TEMPLATES, _SCHEDULE_STEP)
+_NODE_SPEC: Final = schemas.build_node_spec(_TEMPLATES, _SCHEDULE_STEP)
+_SCHEDULE_SPEC: Final = object_of({**_SCHEDULE_FIELDS, "workflow": _WORKFLOW_SPEC}, "schedule", "type")
 _SCHEDULE_STATUS: Final = object_of(
     {
         "active": list_of(object_of(strings("apiVersion", "kind", "namespace", "name", "uid"))),
@@ -174,6 +178,7 @@ _COLUMNS: Final = {
     "IOChaos": ("action", "duration"),
     "HTTPChaos": ("duration",),
 }
+_SHORT_NAMES: Final = {api.WORKFLOW: {"shortNames": ["wf"]}, api.WORKFLOW_NODE: {"shortNames": ["wfn"]}}
 
 
 def _build_crd(kind: str, description: str, spec: JsonObject, status: JsonObject) -> JsonObject:
@@ -187,7 +192,12 @@ def _build_crd(kind: str, description: str, spec: JsonObject, status: JsonObject
         "spec": {
             "group": api.GROUP,
             "scope": "Cluster" if kind == "RemoteCluster" else "Namespaced",
-            "names": {"kind": kind, "plural": api.plural(kind), "singular": kind.lower()},
+            "names": {
+                "kind": kind,
+                "plural": api.plural(kind),
+                "singular": kind.lower(),
+                **_SHORT_NAMES.get(kind, {}),
+            },
             "versions": [{**version, "subresources": {"status": {}}, "additionalPrinterColumns": columns}],
         },
     }
@@ -201,23 +211,34 @@ CRDS: Final = (
         for kind, spec in _SPECS.items()
     ),
     _build_crd(api.SCHEDULE, "Schedule creates experiments on a cron schedule.", _SCHEDULE_SPEC, _SCHEDULE_STATUS),
+    _build_crd(api.WORKFLOW, "Workflow runs experiments, checks and tasks.", _WORKFLOW_SPEC, schemas.WORKFLOW_STATUS),
+    _build_crd(api.WORKFLOW_NODE, "WorkflowNode is a step of a Workflow.", _NODE_SPEC, schemas.NODE_STATUS),
+    _build_crd(
+        api.STATUS_CHECK, "StatusCheck polls an HTTP server.", schemas.STATUS_CHECK_SPEC, schemas.STATUS_CHECK_STATUS
+    ),
     *(_build_crd(kind, f"Argosy does not support {kind}.", ANY_OBJECT, ANY_OBJECT) for kind in api.UNSUPPORTED_KINDS),
 )
 
 _RBAC: Final = "rbac.authorization.k8s.io"
-_EXPERIMENTS: Final = [api.plural(kind) for kind in api.TEMPLATE_FIELDS]
+_RESOURCES: Final = [api.plural(kind) for kind in api.SUPPORTED_KINDS]
+_OWNERS: Final = (api.SCHEDULE, api.WORKFLOW, api.WORKFLOW_NODE)
 CLUSTER_ROLE: Final[JsonObject] = {
     "apiVersion": f"{_RBAC}/v1",
     "kind": "ClusterRole",
     "metadata": {"name": api.ROLE},
     "rules": [
-        {"apiGroups": [api.GROUP], "resources": _EXPERIMENTS, "verbs": ["create", "patch", "update", "delete"]},
+        {"apiGroups": [api.GROUP], "resources": _RESOURCES, "verbs": ["create", "patch", "update", "delete"]},
         {
             "apiGroups": [api.GROUP],
-            "resources": [*(f"{api.plural(kind)}/status" for kind in api.SUPPORTED_KINDS), "schedules/finalizers"],
+            "resources": [
+                *(f"{name}/status" for name in _RESOURCES),
+                *(f"{api.plural(kind)}/finalizers" for kind in _OWNERS),
+            ],
             "verbs": ["update"],
         },
         {"apiGroups": ["chaos.argosy.dev"], "resources": ["podfaults"], "verbs": ["create", "delete"]},
+        {"apiGroups": [""], "resources": ["pods"], "verbs": ["create"]},
+        {"apiGroups": [""], "resources": ["pods/log"], "verbs": ["get"]},
     ],
 }
 """What the controller manager may do only while the add-on is enabled."""

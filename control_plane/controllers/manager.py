@@ -76,8 +76,10 @@ def select_controllers(
     if chaos_mesh:
         from argosy.control_plane.controllers.chaos_mesh.experiment import ExperimentController
         from argosy.control_plane.controllers.chaos_mesh.schedule import ScheduleController
+        from argosy.control_plane.controllers.chaos_mesh.status_check import StatusCheckController
+        from argosy.control_plane.controllers.chaos_mesh.workflow import WorkflowController
 
-        available = (ExperimentController, ScheduleController, *available)
+        available = (ExperimentController, ScheduleController, StatusCheckController, WorkflowController, *available)
     by_name = {kind.name: kind for kind in available}
     for name in names:
         if name != "*" and name.removeprefix("-") not in by_name:

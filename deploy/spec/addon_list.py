@@ -121,7 +121,7 @@ _OF_NGINX: Final = (
 )
 CHAOS_MESH_ADDON: Final = Addon(
     "chaos-mesh",
-    "runs Chaos Mesh's experiments and Schedules",
+    "runs Chaos Mesh's experiments, Schedules and Workflows",
     ProcessFlagSwitch("controllers", CHAOS_MESH_FLAG),
     needs_lan=True,
     objects=tuple(

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from argosy.chaos_mesh import api
 from argosy.control_plane.controllers.base import Controller, ResourceName
-from argosy.control_plane.controllers.chaos_mesh.resources import CRDS, EXPERIMENTS
+from argosy.control_plane.controllers.chaos_mesh.resources import CRDS, RESOURCES
 from argosy.objects.types import JsonObject
 
 
 class ChaosMeshController(Controller):
-    """A controller that watches every kind of experiment, and starts even if the CRDs of some are missing."""
+    """A controller that watches Chaos Mesh's kinds, and starts even if the CRDs of some are missing."""
 
     event_source = "chaos-mesh"
 
     async def _wait_for_caches(self) -> None:
         for resource in self.watches:
-            if resource not in EXPERIMENTS.values():
+            if resource not in RESOURCES.values():
                 await self.informer(resource).wait_synced()
 
     def is_ours(self, kind: str) -> bool:
@@ -23,8 +23,8 @@ class ChaosMeshController(Controller):
         return api.is_addon_crd(self.informer(CRDS[kind]).get(api.crd_name(kind)))
 
     def is_loading(self, kind: str) -> bool:
-        """Return whether experiments of a kind may exist that have not been listed yet."""
-        return self.is_ours(kind) and not self.informer(EXPERIMENTS[kind]).has_synced
+        """Return whether objects of a kind may exist that have not been listed yet."""
+        return self.is_ours(kind) and not self.informer(RESOURCES[kind]).has_synced
 
     def enqueue_on_crd_changes(self, kind: str, resource: ResourceName) -> None:
         """Enqueue a kind's objects when its CRD changes, because they can reach the cache before the CRD does."""

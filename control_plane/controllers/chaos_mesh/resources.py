@@ -8,8 +8,12 @@ from argosy.chaos_mesh import api
 from argosy.control_plane.controllers.base import ResourceName
 from argosy.objects.chaos import pod_faults
 
-EXPERIMENTS: Final = {kind: ResourceName(api.GROUP, api.VERSION, api.plural(kind)) for kind in api.TEMPLATE_FIELDS}
-SCHEDULES: Final = ResourceName(api.GROUP, api.VERSION, api.plural(api.SCHEDULE))
+RESOURCES: Final = {kind: ResourceName(api.GROUP, api.VERSION, api.plural(kind)) for kind in api.SUPPORTED_KINDS}
+EXPERIMENTS: Final = {kind: RESOURCES[kind] for kind in api.TEMPLATE_FIELDS}
+SCHEDULED: Final = {kind: RESOURCES[kind] for kind in api.SCHEDULED_FIELDS}
+SCHEDULES: Final = RESOURCES[api.SCHEDULE]
+WORKFLOWS: Final = RESOURCES[api.WORKFLOW]
+STATUS_CHECKS: Final = RESOURCES[api.STATUS_CHECK]
 POD_FAULTS: Final = ResourceName(*pod_faults.RESOURCE)
 CRDS: Final = {
     kind: ResourceName(

@@ -1,4 +1,4 @@
-"""Creates experiments for Schedules, passes on their pause annotation and deletes old experiments.
+"""Creates experiments and Workflows for Schedules, passes on their pause annotation and deletes old experiments.
 
 Upstream: chaos-mesh `controllers/schedule/{cron,active,pause,gc}`.
 """
@@ -9,11 +9,12 @@ import hashlib
 from collections.abc import Sequence
 
 from argosy.chaos_mesh import api, records
+from argosy.chaos_mesh.workflows import nodes
 from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, by_controller
 from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
-from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, RETRY_S, SCHEDULES
+from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, RETRY_S, SCHEDULED, SCHEDULES
 from argosy.controller import controlled_by
-from argosy.objects import cron, meta
+from argosy.objects import conditions, cron, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
@@ -23,12 +24,12 @@ class ScheduleController(ChaosMeshController):
     """The controller that creates Chaos Mesh experiments at the times that a Schedule object specifies."""
 
     name = "chaos-mesh-schedule-controller"
-    watches = (SCHEDULES, *CRDS.values(), *EXPERIMENTS.values())
-    writes = (SCHEDULES, *EXPERIMENTS.values())
+    watches = (SCHEDULES, *CRDS.values(), *SCHEDULED.values())
+    writes = (SCHEDULES, *SCHEDULED.values())
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        for resource in EXPERIMENTS.values():
+        for resource in SCHEDULED.values():
             self.informer(resource).add_index(CONTROLLER_INDEX, by_controller)
         for resource in self.writes:
             self.enqueue_changes(self.informer(resource))
@@ -46,7 +47,7 @@ class ScheduleController(ChaosMeshController):
         """Start a Chaos Mesh Schedule's experiment if one is due. Return the seconds until the next reconcile, or
         None.
         """
-        if self.is_behind(key) or any(map(self.is_loading, EXPERIMENTS)):
+        if self.is_behind(key) or any(map(self.is_loading, SCHEDULED)):
             return CACHE_LAG_S
         schedule = self.informer(SCHEDULES).get(key)
         if schedule is None or meta.is_deleting(schedule) or not self.is_ours(api.SCHEDULE):
@@ -62,7 +63,7 @@ class ScheduleController(ChaosMeshController):
     async def _sync(self, key: str, schedule: JsonObject) -> float | None:
         now_s, last_run = self.host.clock.now(), meta.status(schedule).get("time")
         experiments = [
-            each for resource in EXPERIMENTS.values() for each in controlled_by(self.informer(resource), schedule)
+            each for resource in SCHEDULED.values() for each in controlled_by(self.informer(resource), schedule)
         ]
         experiments.sort(key=lambda each: (meta.metadata(each)["creationTimestamp"], meta.name(each)))
         await self._pass_on_pause(key, schedule, experiments)
@@ -75,15 +76,15 @@ class ScheduleController(ChaosMeshController):
         if status != meta.status(schedule):
             self.wrote(key, SCHEDULES, await self.writer(SCHEDULES).update_status({**schedule, "status": status}))
         for each in _beyond_history(schedule, experiments, now_s):
-            writer = self.writer(EXPERIMENTS[each["kind"]])
+            writer = self.writer(SCHEDULED[each["kind"]])
             await writer.delete(meta.name(each), namespace=meta.namespace(each), uid=meta.uid(each))
         return due_s - now_s if due_s is not None and due_s > now_s else None
 
     async def _pass_on_pause(self, key: str, schedule: JsonObject, experiments: Sequence[JsonObject]) -> None:
         patch = {"metadata": {"annotations": {api.PAUSE_ANNOTATION: str(api.is_paused(schedule)).lower()}}}
         for each in experiments:
-            if api.is_paused(each) != api.is_paused(schedule):
-                resource = EXPERIMENTS[each["kind"]]
+            if each["kind"] != api.WORKFLOW and api.is_paused(each) != api.is_paused(schedule):
+                resource = SCHEDULED[each["kind"]]
                 patched = await self.writer(resource).patch(meta.name(each), patch, namespace=meta.namespace(each))
                 self.wrote(key, resource, patched)
 
@@ -93,7 +94,7 @@ class ScheduleController(ChaosMeshController):
 
         If so, record a warning Event. The next experiment starts as soon as the running one has finished.
         """
-        running = next((each for each in experiments if not records.is_finished(each, now_s)), None)
+        running = next((each for each in experiments if not _is_finished(each, now_s)), None)
         if running is None or meta.spec(schedule)["concurrencyPolicy"] == "Allow":
             return False
         message = f"Forbid spawning new job because: {meta.name(running)} is still running"
@@ -108,23 +109,25 @@ class ScheduleController(ChaosMeshController):
         duplicate.
         """
         kind, run = meta.spec(schedule)["type"], f"{meta.uid(schedule)} {meta.status(schedule).get('time')}"
+        # A Workflow's name must fit into a label's value.
+        prefix = (
+            meta.name(schedule)[: nodes.MAX_PREFIX_CHARS].rstrip(".") if kind == api.WORKFLOW else meta.name(schedule)
+        )
         metadata = {
-            "name": f"{meta.name(schedule)}-{hashlib.sha256(run.encode()).hexdigest()[:8]}",
+            "name": f"{prefix}-{hashlib.sha256(run.encode()).hexdigest()[:8]}",
             "namespace": meta.namespace(schedule),
             "labels": {api.SCHEDULE_LABEL: meta.name(schedule)},
             "ownerReferences": [meta.owner_reference(schedule)],
         }
         experiment = {"apiVersion": schedule["apiVersion"], "kind": kind, "metadata": metadata}
         try:
-            created = await self.writer(EXPERIMENTS[kind]).create(
-                {**experiment, "spec": api.experiment_spec(schedule)}
-            )
+            created = await self.writer(SCHEDULED[kind]).create({**experiment, "spec": api.experiment_spec(schedule)})
         except ApiError as error:
             if error.reason == "AlreadyExists":
                 return []
             self.events.event(schedule, "Warning", "Failed", f"Failed to create new object: {error.message}")
             raise
-        self.wrote(key, EXPERIMENTS[kind], created)
+        self.wrote(key, SCHEDULED[kind], created)
         self.events.event(schedule, "Normal", "Spawned", f"Create new object: {meta.name(created)}")
         return [created]
 
@@ -155,11 +158,18 @@ def _beyond_history(schedule: JsonObject, experiments: Sequence[JsonObject], now
     kept = [each for each in experiments if not meta.is_deleting(each)]
     excess = kept[: max(0, len(kept) - meta.spec(schedule).get("historyLimit", 0))]
     return [
-        each
-        for each in excess
-        if records.is_finished(each, now_s)
-        or (each is not kept[-1] and not api.is_one_shot(each) and api.seconds_left(each, now_s) is None)
+        each for each in excess if _is_finished(each, now_s) or (each is not kept[-1] and _is_endless(each, now_s))
     ]
+
+
+def _is_finished(obj: JsonObject, now_s: float) -> bool:
+    if obj["kind"] == api.WORKFLOW:
+        return conditions.is_true(obj, nodes.ACCOMPLISHED)
+    return records.is_finished(obj, now_s)
+
+
+def _is_endless(obj: JsonObject, now_s: float) -> bool:
+    return obj["kind"] != api.WORKFLOW and not api.is_one_shot(obj) and api.seconds_left(obj, now_s) is None
 
 
 def _reference(experiment: JsonObject) -> JsonObject:

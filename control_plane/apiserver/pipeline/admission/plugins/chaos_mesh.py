@@ -6,18 +6,29 @@ does nothing if the CRDs are not the add-on's own, so the real Chaos Mesh can ru
 
 from __future__ import annotations
 
+from typing import Final
+
 from argosy.chaos_mesh import api, validation
+from argosy.chaos_mesh.workflows import nodes
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import errors, meta
+from argosy.objects.types import JsonObject
+
+_SCHEMAS_WITHOUT: Final = {
+    **dict.fromkeys(("IOChaos", "HTTPChaos"), ("1",)),
+    **dict.fromkeys(api.WORKFLOW_KINDS, ("1", "2")),
+}
+"""The versions of the CRDs in which a kind is only a placeholder."""
 
 
 class ChaosMeshAdmission(AdmissionPlugin):
     """The plugin that defaults, validates and authorizes Chaos Mesh objects.
 
     An object may select pods only in namespaces where its author is allowed to create objects of the same kind.
+    It may have Tasks only if its author can create pods.
     """
 
     name = "ChaosMesh"
@@ -38,7 +49,7 @@ class ChaosMeshAdmission(AdmissionPlugin):
         return None if crd is None else meta.annotations(crd.obj).get(api.CRD_ANNOTATION)
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
-        """Default each pod selector of a Chaos Mesh object, other than a Schedule, to the object's own namespace.
+        """Default each pod selector of a Chaos Mesh experiment to the object's own namespace.
 
         Raises ApiError 400 if the Chaos Mesh kind is not supported.
         """
@@ -46,7 +57,7 @@ class ChaosMeshAdmission(AdmissionPlugin):
             return
         if attributes.kind.kind in api.UNSUPPORTED_KINDS:
             raise errors.bad_request(validation.describe_unsupported_kind(attributes.kind.kind))
-        if attributes.kind.kind != api.SCHEDULE:
+        if attributes.kind.kind in api.TEMPLATE_FIELDS:
             # The schema has not been checked yet, so these fields may have any type.
             for selection in api.pod_selections(meta.spec(attributes.obj)).values():
                 selector = selection.get("selector") if isinstance(selection, dict) else None
@@ -62,11 +73,11 @@ class ChaosMeshAdmission(AdmissionPlugin):
         if obj is None or self._schema_version(attributes) is None:
             return
         kind = meta.spec(obj)["type"] if obj["kind"] == api.SCHEDULE else obj["kind"]
-        if kind in ("IOChaos", "HTTPChaos") and self._schema_version(attributes) == "1":
+        if self._schema_version(attributes) in _SCHEMAS_WITHOUT.get(kind, ()):
             raise errors.bad_request(f"the CRDs are too old for {kind}; run `argosy addons add chaos-mesh`")
         if found := validation.validate(obj, old):
             raise errors.invalid(api.GROUP, attributes.kind.kind, attributes.name, found)
-        if old is not None and (meta.spec(old), api.is_paused(old)) == (meta.spec(obj), api.is_paused(obj)):
+        if old is not None and _get_orders(old) == _get_orders(obj):
             return
         plural = attributes.kind.plural
         for namespace in api.affected_namespaces(obj):
@@ -76,3 +87,15 @@ class ChaosMeshAdmission(AdmissionPlugin):
                     f'it selects pods in namespace "{namespace}", where user "{attributes.user.name}" cannot create '
                     f"{plural}; remove that namespace from its selectors, or ask for that permission"
                 )
+        pods = AuthzAttributes(attributes.user, "create", "", "pods", namespace=attributes.namespace)
+        has_task = any(step == nodes.TASK for step, _ in api.list_steps(obj["kind"], meta.spec(obj)))
+        if has_task and not self._authorization.authorize(pods).allowed:
+            raise attributes.forbidden_error(
+                f'a Task runs a pod, and user "{attributes.user.name}" cannot create pods in namespace '
+                f'"{attributes.namespace}"; remove the Task, or ask for that permission'
+            )
+
+
+def _get_orders(obj: JsonObject) -> tuple[JsonObject, bool, bool]:
+    """Return the parts of an object that decide what is run."""
+    return meta.spec(obj), api.is_paused(obj), nodes.is_aborted(obj)

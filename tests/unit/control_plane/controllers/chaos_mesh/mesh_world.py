@@ -7,9 +7,11 @@ from collections.abc import Awaitable, Callable
 
 from argosy.chaos_mesh import api
 from argosy.client import Client, Resource
+from argosy.control_plane.controllers.chaos_mesh.status_check import StatusCheckController
 from argosy.control_plane.controllers.manager import ControllerManager
 from argosy.deploy.lifecycle import chaos_mesh
 from argosy.objects import meta
+from argosy.wire.http import Request, Response
 from tests.unit.control_plane.controllers.pod_fault.test_controller import World, with_world
 from tests.unit.prepared_store import PreparedStores
 
@@ -19,8 +21,8 @@ class MeshWorld:
         self.node, self.cluster = node, node.cluster
 
     def start_controllers(self, *others: str) -> ControllerManager:
-        names = ("chaos-mesh-experiment-controller", "chaos-mesh-schedule-controller", *others)
-        self.manager = self.cluster.start_controllers(*names, chaos_mesh=True)
+        names = [f"chaos-mesh-{name}-controller" for name in ("experiment", "schedule", "status-check", "workflow")]
+        self.manager = self.cluster.start_controllers(*names, *others, chaos_mesh=True)
         return self.manager
 
     def resource(self, kind: str) -> Resource:
@@ -41,6 +43,12 @@ class MeshWorld:
 
     async def names(self, kind: str) -> list[str]:
         return [meta.name(each) for each in (await self.resource(kind).list()).items]
+
+    async def warnings(self, kind: str) -> list[str]:
+        events = await self.cluster.list("events")
+        return [
+            each["message"] for each in events if (each["type"], each["involvedObject"]["kind"]) == ("Warning", kind)
+        ]
 
     async def faults(self) -> list[dict]:
         return (await self.node.faults.list()).items
@@ -67,3 +75,15 @@ def with_mesh(body: Callable[[MeshWorld], Awaitable[None]]) -> None:
         await body(world)
 
     with_world(main, stores=_STORES)
+
+
+def serve_codes(*codes: int, address: str = "10.9.0.1:80", **headers: str) -> list[Request]:
+    """Respond to StatusChecks with these codes, and then repeat the last. Return the list that collects requests."""
+    requests: list[Request] = []
+
+    async def respond(request: Request) -> Response:
+        requests.append(request)
+        return Response(codes[min(len(requests), len(codes)) - 1], headers, b"")
+
+    StatusCheckController.http.serve(address, respond)
+    return requests

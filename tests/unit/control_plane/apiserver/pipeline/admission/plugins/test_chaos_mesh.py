@@ -4,8 +4,19 @@ from __future__ import annotations
 
 from argosy.chaos_mesh import api as mesh
 from argosy.chaos_mesh.crds import CRDS
+from argosy.chaos_mesh.workflows import nodes
 from argosy.objects import meta
-from tests.unit.argosy.chaos_mesh.manifests import DELAY, WEB, chaos_object, experiment, schedule
+from tests.unit.argosy.chaos_mesh.manifests import (
+    DELAY,
+    WEB,
+    chaos_object,
+    delay_step,
+    experiment,
+    schedule,
+    step,
+    task_step,
+    workflow,
+)
 from tests.unit.control_plane.apiserver.api_cases import RBAC, assert_rejected, bind_role, make_object
 from tests.unit.control_plane.apiserver.crd_cases import establish_crd
 
@@ -45,6 +56,29 @@ def test_user_can_affect_only_namespaces_where_they_may_create_the_same_kind(wit
         pause = {"metadata": {"annotations": {mesh.PAUSE_ANNOTATION: "true"}}}
         await resource(api.client(), "Schedule").patch("x", widen | pause, namespace="default")
         await assert_rejected(schedules.patch("x", {"metadata": {"annotations": None}}, namespace="default"))
+
+    with_api(body)
+
+
+def test_workflow_cannot_do_more_than_its_author(with_api) -> None:
+    async def body(api) -> None:
+        await install(api, "Workflow", "WorkflowNode", "Schedule")
+        rules = [{"apiGroups": [mesh.GROUP], "resources": ["*"], "verbs": ["*"]}]
+        await api.client().clusterroles.create(make_object("ClusterRole", "chaos", RBAC, rules=rules))
+        await bind_role(api, "chaos", "jane")
+        jane, other = api.client("jane"), {"namespaces": ["kube-system"]}
+        repeated = schedule(experiment("NetworkChaos", **DELAY, selector=other))["spec"]
+        for template, words in (
+            (delay_step("a", "1s", selector=other), "selects pods in namespace"),
+            (step("a", "Schedule", schedule=repeated), "selects pods in namespace"),
+            (task_step("a"), "cannot create pods"),
+        ):
+            harmful = workflow(template)
+            harmful["metadata"]["uid"] = "1"
+            node = nodes.build_node(harmful, harmful, "a", 0, 0)
+            for obj in (workflow(template), schedule(harmful), node):
+                assert words in (await assert_rejected(resource(jane, obj["kind"]).create(obj))).message
+        await resource(jane, "Workflow").create(workflow(delay_step("a", "1s")))
 
     with_api(body)
 
