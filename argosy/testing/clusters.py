@@ -16,7 +16,7 @@ import tempfile
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
 import pytest
 
@@ -38,6 +38,12 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Word = str | os.PathLike[str]
+
+COMMAND_GROUPS: Final = (
+    *("addons", "chaos", "chaos pod", "etcd", "export", "image", "node", "operator", "record", "recording"),
+    *("service", "store", "token"),
+)
+"""The `argosy` commands that have subcommands, and so do not accept `--name` themselves."""
 
 harmed: set[str] = set()
 """The clusters whose `chaos` was used since the last test ended."""
@@ -101,6 +107,8 @@ class Cluster(BaseCluster):
         ip_family: str = "",
         segments: int = 1,
         kubernetes_version: str = "",
+        node_disk: str = "",
+        store_disk: str = "",
     ) -> Cluster:
         """Create a cluster with `argosy up`, and return once every node is Ready. Remove it with `stop`.
 
@@ -108,9 +116,12 @@ class Cluster(BaseCluster):
         only simulate containers and state stays in memory. `ip_family` is `ipv4` (the default), `ipv6` or `dual`.
         With several `segments`, nodes are spread over that many subnets and pod traffic between them is tunnelled.
         `kubernetes_version`, such as `1.34`, selects an earlier version than the default.
+        `node_disk` and `store_disk`, such as `4Gi`, give each node or etcd member the disk that a power cut needs.
         """
         cluster = cls._with_temp_kubeconfig(name or leftovers.generate_cluster_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
+        kind += ["--node-disk", node_disk] if node_disk else []
+        kind += ["--store-disk", store_disk] if store_disk else []
         if api_only:
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
         if ip_family:
@@ -200,12 +211,16 @@ class Cluster(BaseCluster):
     def argosy(self, command: str, *arguments: Word, timeout_s: float = COMMAND_TIMEOUT_S, check: bool = True) -> str:
         """Run an `argosy` command on this cluster and return its stdout. Raises CommandFailed if it fails.
 
+        A subcommand may be part of `command` or follow it: `"node crash"` and `"node", "crash"` are the same.
         With `check=False`, a non-zero exit code does not raise, and stderr is appended to the result.
         """
         used[self.name] = self
         if command in ("up", "down"):
             self._blocking_client.close()  # The cluster may be a new one afterwards, with new certificates.
-        words = [*command.split(), "--name", self.name, *_texts(arguments)]
+        words, end = [*command.split(), *_texts(arguments)], len(command.split())
+        while end < len(words) and " ".join(words[:end]) in COMMAND_GROUPS:
+            end += 1
+        words[end:end] = ["--name", self.name]
         line = [sys.executable, "-m", "argosy.cli", *words]
         environment = {**well_known.SAFE_PATH_ENV, "KUBECONFIG": str(self.kubeconfig)}
         done = run(line, environment=environment, timeout_s=timeout_s, check=check, typed=["argosy", *words])

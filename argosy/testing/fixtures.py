@@ -126,7 +126,12 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
             family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
             version = ("--kubernetes-version", options.kubernetes_version) if options.kubernetes_version else ()
             running = Cluster.start(
-                name, kubectl=cluster_kubectl, flags=(*family, *cluster_flags, *version), api_only=api_only
+                name,
+                kubectl=cluster_kubectl,
+                flags=(*family, *cluster_flags, *version),
+                api_only=api_only,
+                node_disk=options.node_disk,
+                store_disk=options.store_disk,
             )
         stack.callback(running.leave if exists or options.keep_cluster else running.stop)
         if os.geteuid() != 0 and not running.api_only:
@@ -153,7 +158,7 @@ def _cluster_exists(name: str, options: PluginOptions) -> bool:
     """Return whether a cluster called `name` exists on this machine.
 
     Fail the test if the name is invalid, or if the existing cluster does not match `--argosy-cluster`,
-    `--argosy-ip-family` or `--argosy-kubernetes-version`.
+    `--argosy-ip-family` or `--argosy-kubernetes-version`, or lacks the requested disks.
     """
     from argosy.deploy.spec import cluster as stored
     from argosy.deploy.spec.layout import Layout
@@ -172,4 +177,9 @@ def _cluster_exists(name: str, options: PluginOptions) -> bool:
     if config is not None and options.kubernetes_version not in ("", config.kubernetes_version):
         flag = f"--argosy-kubernetes-version={options.kubernetes_version}"
         pytest.fail(f"{flag}: cluster {name!r} runs Kubernetes {config.kubernetes_version}", pytrace=False)
+    if config is not None and not config.api_only:
+        if options.node_disk and not all(node.disk_bytes for node in config.nodes):
+            pytest.fail(f"--argosy-node-disk: cluster {name!r} has nodes without their own disks", pytrace=False)
+        if options.store_disk and not config.store_disk_bytes:
+            pytest.fail(f"--argosy-store-disk: the etcd members of cluster {name!r} have no disks", pytrace=False)
     return config is not None

@@ -55,6 +55,8 @@ class PluginOptions:
     explore_socket: str = ""
     """The socket of the exploration's run that started this pytest, if one did."""
     kubernetes_version: str = ""
+    node_disk: str = ""
+    store_disk: str = ""
 
 
 OPTIONS_STASH_KEY: Final = pytest.StashKey[PluginOptions]()
@@ -99,6 +101,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="Kubernetes version of `cluster` and `simulated_cluster`, such as 1.34. Alias: --kubernetes-version.",
     )
     parser.addini("argosy_kubernetes_version", "Default for --argosy-kubernetes-version.")
+    for name, owner in (("node", "node"), ("store", "etcd member")):
+        text = f"Give each {owner} of `cluster` its own disk of this size, which `chaos.power_cut` needs."
+        group.addoption(f"--argosy-{name}-disk", metavar="SIZE", help=text)
+        parser.addini(f"argosy_{name}_disk", f"Default for --argosy-{name}-disk.")
     _add_explore_options(group)
 
 
@@ -161,6 +167,8 @@ def read_options(config: pytest.Config) -> PluginOptions:
         explores=bool(config.getoption("argosy_explore") or config.getoption("argosy_explore_replay")),
         explore_socket=os.environ.get(EXPLORE_SOCKET_ENV_VAR, ""),
         kubernetes_version=_kubernetes_version(config),
+        node_disk=config.getoption("argosy_node_disk") or config.getini("argosy_node_disk"),
+        store_disk=config.getoption("argosy_store_disk") or config.getini("argosy_store_disk"),
     )
 
 

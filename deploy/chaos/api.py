@@ -17,7 +17,7 @@ from argosy.deploy.chaos.healing import heal_all_kinds
 from argosy.deploy.chaos.hits import link_counts
 from argosy.deploy.chaos.hits.misses import find_link_misses, find_misses, report_misses
 from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
-from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.kinds import get_fault_kind, power_cut
 from argosy.deploy.chaos.pods.api import PodChaos
 from argosy.deploy.chaos.pods.injected import report_healed
 from argosy.deploy.chaos.pods.probe import TrafficProbe
@@ -135,8 +135,23 @@ class Chaos:
         return TrafficProbe(name, target, source=source, namespace=namespace, rate=rate, timeout_s=timeout_s)
 
     def kill(self, *names: str, hold: bool = False, for_s: float = 0.0) -> Injected:
-        """Kill processes with SIGKILL, or cut a node's power. With `hold` or `for_s`, they stay down until healed."""
+        """Kill processes, or all of a node's, with SIGKILL. With `hold` or `for_s`, they stay down until healed.
+
+        A node goes silent instead of closing its connections. Unsynced data is kept; `power_cut` loses it.
+        """
         return self._inject("kill", names, for_s, hold=hold)
+
+    def power_cut(self, *names: str, for_s: float = 0.0) -> Injected:
+        """Cut the power of nodes or etcd members at the same instant. They go silent and lose their unsynced data.
+
+        Healing boots them. They need their own disks: see `--node-disk` and `--store-disk` of `argosy up`.
+        """
+        return self._inject("power-cut", names, for_s)
+
+    def why_no_power_cut(self, *names: str) -> str:
+        """Return why this cluster cannot cut the power of these targets (by default its nodes), or "" if it can."""
+        cluster = self._cluster()
+        return power_cut.find_obstacle(cluster, names or [node.name for node in cluster.config.nodes])
 
     def pause(self, *names: str, for_s: float = 0.0) -> Injected:
         """Freeze the targets until the fault is healed, as SIGSTOP does."""

@@ -7,6 +7,7 @@ offloaded checksums pass unchanged. It exits on SIGTERM, or when either device d
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import math
 import os
@@ -115,8 +116,10 @@ class DelayRelay:
         for _ in range(MAX_FRAMES_PER_READ):
             try:
                 frame = os.read(source, MAX_FRAME_BYTES)
-            except BlockingIOError:
-                return
+            except OSError as error:
+                if error.errno in (errno.EAGAIN, errno.ENETDOWN):  # A power cut takes the veth down.
+                    return
+                raise
             meter.count(len(frame))
             fate = Fate(self._host.clock.monotonic())
             self._shapers[source].decide(fate, len(frame))

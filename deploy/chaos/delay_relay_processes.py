@@ -86,7 +86,7 @@ def attach_relay(layout: Layout, member: str) -> None:
 def stop_relay(layout: Layout, member: str) -> None:
     """Release the frames that a LAN host's relay holds, reattach the veth to the bridge, and stop the relay."""
     _update_relay(layout, member, LinkShaping())
-    commands = [f"link set {relay_port_name(member)} down", f"link set {veth_name(member)} master {BRIDGE_NAME} up"]
+    commands = [f"link set {relay_port_name(member)} down", f"link set {veth_name(member)} master {BRIDGE_NAME}"]
     netns.run_ip_batch(commands, layout.netns_name("lan"), force=True)
     _end_process(layout, member)
 

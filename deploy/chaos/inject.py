@@ -20,7 +20,7 @@ from argosy.deploy.chaos import fault_recording, journal, lapses, links, vocabul
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.hits import link_counts, misses
-from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.kinds import get_fault_kind, power_cut
 from argosy.deploy.chaos.rootless_calls import HelperCall
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
@@ -68,6 +68,8 @@ def inject_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) 
         (injected,) = HelperCall(cluster.layout.name, "inject", fault=fault.as_json(), for_s=for_s).read_results()
         return Fault.from_json(injected)
     kind = get_fault_kind(fault.kind)
+    if isinstance(kind, power_cut.PowerCutFault):
+        power_cut.wait_for_boot(cluster, fault.targets)  # The supervisor may need the lock to boot them.
     with journal.lock(cluster.layout):
         _undo_interrupted(cluster, fault)
         check_faults(cluster)

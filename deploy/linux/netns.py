@@ -29,7 +29,7 @@ class CommandError(UserError):
     """A system command failed. The message holds the command and its error output."""
 
 
-def run_command(arguments: list[str], *, stdin: str = "") -> str:
+def run_command(arguments: list[str], *, stdin: str = "", timeout_s: float = 30.0) -> str:
     """Run a system command and return its output. Raises CommandError on failure."""
     try:
         done = subprocess.run(
@@ -38,7 +38,7 @@ def run_command(arguments: list[str], *, stdin: str = "") -> str:
             capture_output=True,
             text=True,
             check=False,
-            timeout=time_limits.step_timeout_s(30),
+            timeout=time_limits.step_timeout_s(timeout_s),
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise CommandError(f"{' '.join(arguments)}: {error}") from None

@@ -168,6 +168,18 @@ class Lan:
             netns.run_ip_batch([f"link del {veth_name(name)}"], self._layout.netns_name("lan"), force=True)
         self._delete([name])
 
+    def disconnect_members(self, names: Sequence[str]) -> None:
+        """Take down the bridge's end of these members' veths. The members keep their addresses and routes."""
+        self._set_links(names, "down")
+
+    def connect_members(self, names: Sequence[str]) -> None:
+        """Bring up the bridge's end of these members' veths."""
+        self._set_links(names, "up")
+
+    def _set_links(self, names: Sequence[str], state: str) -> None:
+        commands = [f"link set {veth_name(name)} {state}" for name in names if self._is_complete(name)]
+        netns.run_ip_batch(commands, self._layout.netns_name("lan"))
+
     def remove(self) -> None:
         """Delete all of the cluster's namespaces."""
         members = self._existing()

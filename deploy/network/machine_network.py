@@ -102,6 +102,12 @@ class MachineNetwork:
         own = f"proto {ROUTE_PROTOCOL} metric {UNREACHABLE_ROUTE_METRIC}"
         netns.run_ip_batch(f"route replace unreachable {pods} {own}" for pods in self._pods)
 
+    def disconnect_members(self, names: Sequence[str]) -> None:
+        """Do nothing, because the node's link is the machine's own."""
+
+    def connect_members(self, names: Sequence[str]) -> None:
+        """Do nothing, because `disconnect_members` does nothing."""
+
     def remove_member(self, name: str) -> None:
         """Remove what a node added to the network. Raises CommandError."""
         if os.path.exists(f"{self._marks}/nodes/{name}"):

@@ -30,6 +30,12 @@ class ClusterNetwork(Protocol):
     def remove_member(self, name: str) -> None:
         """Remove what was set up in the network for the named etcd member, control plane or node."""
 
+    def disconnect_members(self, names: Sequence[str]) -> None:
+        """Take down the links of these members, as if their cables were pulled. The host's own link stays up."""
+
+    def connect_members(self, names: Sequence[str]) -> None:
+        """Undo `disconnect_members` for those of these members that still have a link."""
+
     def remove(self) -> None:
         """Remove the whole network."""
 

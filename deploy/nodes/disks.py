@@ -15,10 +15,16 @@ from typing import Final
 from argosy.base import syscalls
 from argosy.base.errors import UserError
 from argosy.deploy.linux import netns
+from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.nodes import disk_shutdown, loop_devices
+from argosy.deploy.nodes.disk_shutdown import IMAGE_SUFFIX
 from argosy.deploy.spec.layout import Layout
 from argosy.files import mounts
 
 MIN_DISK_BYTES: Final = 64 << 20
+RELEASE_TIMEOUT_S: Final = 2.0
+"""How long the kernel may take to free an unmounted file system, before it is assumed to be still in use."""
+COPY_TIMEOUT_S: Final = 600.0
 
 
 class ForeignMountError(UserError):
@@ -40,11 +46,42 @@ def has_dedicated_disk(directory: str) -> bool:
 
 
 def ensure_disk(directory: str, size_bytes: int) -> None:
-    """Create `directory` and, unless the size is 0, mount a persistent disk on it. Raises CommandError or OSError."""
+    """Create `directory` and, unless the size is 0, mount a persistent disk on it. Raises CommandError or OSError.
+
+    A disk that a power cut has shut down is mounted again, which replays its journal.
+    """
     os.makedirs(directory, mode=0o755, exist_ok=True)
-    if not size_bytes or has_dedicated_disk(directory):
+    if not size_bytes:
         return
-    image = directory + ".disk"
+    if not has_dedicated_disk(directory):
+        _mount_image(directory, size_bytes)
+    # This also happens right after mounting, if an interrupted call has left the dead file system in use.
+    if disk_shutdown.is_shut_down(directory) and is_own_disk(directory):
+        _release_image(directory)
+        _mount_image(directory, size_bytes)
+
+
+def _release_image(directory: str) -> None:
+    """Unmount a file system that was shut down, and leave an image that it does not use."""
+    image = directory + IMAGE_SUFFIX
+    loop_devices.detach_all_on(os.stat(directory).st_dev)
+    netns.run_command(["umount", "--lazy", directory])
+    if wait_until(lambda: not disk_shutdown.is_attached(image), RELEASE_TIMEOUT_S):
+        return
+    # An open file or another mount namespace keeps it alive. Mounting the image would return the same dead file
+    # system, and with a second loop device, the first could still write old metadata over new. So it keeps this file.
+    try:
+        netns.run_command(
+            ["cp", "--reflink=auto", "--sparse=always", image, image + ".new"], timeout_s=COPY_TIMEOUT_S
+        )
+        netns.run_command(["sync", image + ".new"], timeout_s=COPY_TIMEOUT_S)
+        os.rename(image + ".new", image)
+    finally:
+        Path(image + ".new").unlink(missing_ok=True)
+
+
+def _mount_image(directory: str, size_bytes: int) -> None:
+    image = directory + IMAGE_SUFFIX
     if not os.path.exists(image):
         with open(image + ".new", "wb") as file:
             file.truncate(size_bytes)
@@ -66,7 +103,7 @@ def check_deletable(directory: str, disk_dir: str) -> None:
     if os.path.islink(directory):
         raise ForeignMountError(f"{directory} is a symbolic link that Argosy did not make; remove the link first")
     found = [*mounts.mounts_below(directory), *([directory] if mounts.is_mount_point(directory) else [])]
-    own = os.path.realpath(disk_dir) if _is_own_disk(disk_dir) else ""
+    own = os.path.realpath(disk_dir) if is_own_disk(disk_dir) else ""
     if foreign := [path for path in found if os.path.realpath(path) != own]:
         raise ForeignMountError(f"{foreign[0]} is a mount that Argosy did not make; unmount it first")
 
@@ -77,10 +114,10 @@ def delete_directory(directory: str, disk_dir: str) -> None:
     Raises ForeignMountError, with nothing changed, CommandError or OSError.
     """
     check_deletable(directory, disk_dir)
-    if _is_own_disk(disk_dir):
+    if is_own_disk(disk_dir):
         netns.run_command(["umount", "--lazy", disk_dir])
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(disk_dir + ".disk")
+        os.unlink(disk_dir + IMAGE_SUFFIX)
     mounts.remove_tree(directory)
 
 
@@ -111,10 +148,10 @@ def unmount_below(directory: str) -> None:
                 empty.rmdir()
 
 
-def _is_own_disk(directory: str) -> bool:
+def is_own_disk(directory: str) -> bool:
     """Return whether the file system at `directory` is the image that `ensure_disk` made for it."""
     with contextlib.suppress(OSError):
         device = os.stat(directory).st_dev
         backing = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/loop/backing_file").read_bytes()
-        return os.path.samefile(backing.removesuffix(b"\n"), directory + ".disk")
+        return os.path.samefile(backing.removesuffix(b"\n"), directory + IMAGE_SUFFIX)
     return False

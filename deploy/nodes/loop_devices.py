@@ -6,12 +6,14 @@ They belong to the host and outlive the node, so they would hold their files' di
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import glob
 import os
 import struct
 from typing import Final
 
+LOOP_MAJOR: Final = 7
 LOOP_CLR_FD: Final = 0x4C01
 LOOP_GET_STATUS64: Final = 0x4C05
 LOOP_INFO_BYTES: Final = 232
@@ -25,8 +27,29 @@ def detach_loop_devices(directory: str) -> None:
             with contextlib.suppress(OSError):
                 found = os.lstat(os.path.join(parent, name))
                 for device in devices.get((found.st_dev, found.st_ino), ()):
-                    with open(device, "rb", buffering=0) as file:
-                        fcntl.ioctl(file, LOOP_CLR_FD)
+                    _detach(device)
+
+
+def detach_all_on(file_system: int) -> None:
+    """Detach a stopped node's devices that are backed by any file of its own disk, given by its device number."""
+    for (backing, _), devices in _of_other_namespaces().items():
+        for device in devices if backing == file_system else ():
+            _detach(device)
+
+
+def read_backing_inode(number: int) -> tuple[int, int]:
+    """Return the device and inode numbers of the file behind a loop device. Raises OSError for any other device."""
+    name = os.path.basename(os.readlink(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}"))
+    if os.major(number) != LOOP_MAJOR or os.stat(f"/dev/{name}").st_rdev != number:
+        raise OSError(errno.ENOTTY, f"{name} is not a loop device")
+    with open(f"/dev/{name}", "rb", buffering=0) as file:
+        device, inode = struct.unpack_from("QQ", fcntl.ioctl(file, LOOP_GET_STATUS64, bytes(LOOP_INFO_BYTES)))
+    return device, inode
+
+
+def _detach(device: str) -> None:
+    with contextlib.suppress(OSError), open(device, "rb", buffering=0) as file:
+        fcntl.ioctl(file, LOOP_CLR_FD)
 
 
 def _of_other_namespaces() -> dict[tuple[int, int], list[str]]:

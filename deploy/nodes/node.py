@@ -277,7 +277,8 @@ def build_boot_spec(
     """Return the specification from which `deploy/nodes/boot.py` boots the node."""
     found = cgroups.list_hierarchies()
     with open("/proc/self/mountinfo", encoding="utf-8") as file:
-        disks = parse_disk_mount_points(file.read())
+        # An overlay of another node's disk would keep its file system alive after a power cut.
+        host_disks = [path for path in parse_disk_mount_points(file.read()) if not disks.is_own_disk(path)]
     folder = layout.node_dir(node.name)
     hidden = hidden_python_dirs() if config.is_on_lan else []
     binds: list[tuple[str, str, bool]] = [(path, path, False) for path in hidden]
@@ -298,7 +299,7 @@ def build_boot_spec(
         "is_machine": not config.is_on_lan,
         "is_rootless": is_in_rootless_cluster(),
         "writable": [containerd.CNI_CONF_DIR, HOSTS_DIR, containerd.THIRD_PARTY_CNI_BIN_DIR, "/usr/local/bin"],
-        "disks": disks,
+        "disks": host_disks,
         "binds": binds,
         "propagation": {mount.target: mount.propagation for mount in node.mounts if mount.propagation != "None"},
         "covers": [] if config.has_builtin_cni else containerd.third_party_cni_dirs(),

@@ -278,7 +278,11 @@ class Supervisor:
             for name, running in adoptable.items():
                 if name not in nodes and name not in self.process_specs:
                     running.send_signal(signal.SIGKILL)
-            await asyncio.to_thread(self.network.ensure_members, self.topology.network_members)
+            # A node that a fault keeps down must not respond at its address.
+            members = [
+                item for item in self.topology.network_members if not (item.is_node and self._is_held(item.name))
+            ]
+            await asyncio.to_thread(self.network.ensure_members, members)
             await asyncio.to_thread(self._reassert_faults)
             self._step("network")
             self.sockets.reconcile(self.topology.sockets, adoptable)
@@ -361,6 +365,11 @@ class Supervisor:
         """
         unit = self.units.pop(name)
         crashed = any(item.name == name and item.crashed for item in self.config.nodes)
+        if crashed:  # A machine that has crashed does not close its connections.
+            try:
+                await asyncio.to_thread(self.network.disconnect_members, [name])
+            except netns.CommandError as error:
+                log.warning("cannot disconnect a node", node=name, error=error)
         gentle = signal.SIGTERM if name in self.process_specs else signal.SIGINT
         await unit.stop(signal.SIGKILL if crashed else gentle, STOP_TIMEOUT_S)
         self._save_children()
@@ -373,6 +382,7 @@ class Supervisor:
             if spec.kind == "etcd" and self.config.store_disk_bytes:
                 folder = disks.etcd_data_dir(self.layout, spec.name)
                 await asyncio.to_thread(disks.ensure_disk, folder, self.config.store_disk_bytes)
+                await asyncio.to_thread(self.network.connect_members, [spec.name])  # after a power cut
             return await asyncio.to_thread(self._spawner.spawn, spec, self.sockets.get_sockets(spec.sockets))
 
         async def ended() -> None:
@@ -402,6 +412,8 @@ class Supervisor:
 
         async def start() -> RunningProcess:
             await asyncio.to_thread(self.network.ensure_members, [node_network_member(self.config, item)])
+            # If no supervisor saw the node die, it still has its old link, which is down.
+            await asyncio.to_thread(self.network.connect_members, [item.name])
             await asyncio.to_thread(self._reassert_faults)
             await self._open_registry_gateway(item.name)
             await self._images.before_boot(item.name)

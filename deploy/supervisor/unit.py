@@ -141,7 +141,8 @@ class Unit:
                     await self._watch(self.running)
                 if not self._wanted:
                     return
-                if loop.time() - max(self.started_s, attempted_s) >= BACKOFF_RESET_S:
+                # An exit that a fault caused is no sign of a crash loop.
+                if loop.time() - max(self.started_s, attempted_s) >= BACKOFF_RESET_S or self._hooks.is_held_down():
                     self._backoff_s = INITIAL_BACKOFF_S
                 delay_s, self._backoff_s = self._backoff_s, min(self._backoff_s * 2, MAX_BACKOFF_S)
                 self.state = UnitState.WAITING

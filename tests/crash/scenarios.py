@@ -278,6 +278,7 @@ ALL = [
     fault("slow-disk etcd-1 --by 1ms"),
     fault("skew-clock scheduler-1 --by 1s"),
     fault("kill scheduler-1 --hold", undo=["chaos heal", await_healthy]),
+    fault("power-cut etcd-1", undo=["chaos heal", await_healthy]),
     Scenario("chaos restart scheduler-1", settle=await_replaced),
     Scenario(
         "chaos random --seed 1 --duration 3s --faults 1 --kinds loss --allow-quorum-loss",

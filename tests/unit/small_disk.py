@@ -1,4 +1,4 @@
-"""A small real file system for tests of what happens when a disk is full."""
+"""Small real file systems for tests of what happens when a disk is full or loses power."""
 
 import contextlib
 import os
@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
+from argosy.deploy.nodes import disk_shutdown, disks
 
 
 @contextlib.contextmanager
@@ -27,3 +29,22 @@ def fill(disk: Path) -> Path:
     ballast, space = disk / "ballast", os.statvfs(disk)
     ballast.write_bytes(bytes(space.f_bavail * space.f_frsize))
     return ballast
+
+
+@contextlib.contextmanager
+def own_disk(path: Path) -> Iterator[Path]:
+    """Mount an ext4 image at `path`, as for a node with its own disk."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root to mount a file system")
+    disks.ensure_disk(str(path), disks.MIN_DISK_BYTES)
+    try:
+        yield path
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
+
+
+def cut_power(disk: Path) -> None:
+    """Lose the unsynced data of a disk from `own_disk`, and mount it again."""
+    with disk_shutdown.open_disk(str(disk)) as fd:
+        disk_shutdown.shut_down(fd, str(disk))
+    disks.ensure_disk(str(disk), disks.MIN_DISK_BYTES)

@@ -28,6 +28,7 @@ EXEMPT_FILES = {
     "deploy/lifecycle/backup/archive.py": "says what makes backups",
     "deploy/chaos/components.py": "says what makes such clusters",
     "deploy/chaos/kinds/fill_disk.py": "is about a new cluster",
+    "deploy/chaos/kinds/power_cut.py": "is about a new cluster",
     "deploy/config/argosy_format.py": "describes fields",
     "deploy/join/bootstrap.py": "is about the server's machine, and the name there is not known",
     "deploy/join/server_tokens.py": "is about the server's machine, and the name there is not known",

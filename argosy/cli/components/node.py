@@ -150,10 +150,12 @@ def _drain(layout: Layout, node: str, timeout_s: float) -> None:
 
 
 def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
-    """Simulate a power failure on a node.
+    """Crash a node, and keep it down until `argosy node start`.
 
-    All of the node's processes die at once. Its disk is kept.
+    The node goes silent, and all of its processes die at once. Unsynced data is kept; `argosy chaos power-cut` loses
+    it.
     """
+    from argosy.cli.faults.report import describe_kept_data
     from argosy.deploy.lifecycle import cluster_nodes
 
     layout = enter_cluster(name)
@@ -162,6 +164,7 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
         Progress().step(f"node {node} crashed", to=f"crash node {node}"),
     ):
         cluster_nodes.crash_node(layout, node)
+    print(describe_kept_data(node, name))
 
 
 def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:

@@ -11,7 +11,14 @@ import typer
 
 from argosy.base.well_known import cluster_name_flag
 from argosy.cli.faults import api, pod, target
-from argosy.cli.faults.report import fault_to_json, list_warnings, object_to_json, print_faults, print_lapses
+from argosy.cli.faults.report import (
+    describe_kept_data,
+    fault_to_json,
+    list_warnings,
+    object_to_json,
+    print_faults,
+    print_lapses,
+)
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import (
     DEFAULT_NAME,
@@ -49,6 +56,7 @@ def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Inject faults into a running cluster and heal them.", no_args_is_help=True)
     commands: dict[str, Callable[..., None]] = {
         "kill": kill,
+        "power-cut": cut_power,
         "pause": pause,
         "restart": restart,
         "partition": partition,
@@ -80,11 +88,26 @@ def kill(
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Kill processes with SIGKILL, or power off nodes.
+    """Kill processes or whole nodes with SIGKILL.
 
-    With --hold or --for, they stay down until the fault is healed.
+    With --hold or --for, they stay down until the fault is healed. A node goes silent instead of closing its
+    connections. Unsynced data is kept; `power-cut` loses it.
     """
     _inject(name, "kill", targets, {"hold": hold}, for_, dry_run)
+
+
+def cut_power(
+    targets: Annotated[list[str], typer.Argument(help="Nodes or etcd members.", metavar="TARGET…")],
+    for_: ForOption = "",
+    dry_run: DryRunOption = False,
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Cut the power of nodes or etcd members, which lose their unsynced data.
+
+    All targets are cut at the same instant, and healing the fault boots them. They need their own disks: see
+    `argosy up --node-disk` and `--store-disk`.
+    """
+    _inject(name, "power-cut", targets, {}, for_, dry_run)
 
 
 def pause(
@@ -383,6 +406,10 @@ def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], 
         return
     fault = inject.inject_fault(cluster, fault, for_s)
     print(f"{f'Fault {fault.id}: ' if fault.id else ''}{get_fault_kind(kind).describe(fault)}.")
+    if kind == "kill":
+        for found in map(cluster.get_component, fault.targets):
+            if found.kind in ("node", "etcd"):
+                print(describe_kept_data(found.name, name))
     if fault.id:
         print(
             f"It heals after {for_s:g} s."

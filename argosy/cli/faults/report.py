@@ -133,3 +133,9 @@ def print_lapses(objects: Sequence[JsonObject]) -> None:
     for fault in objects:
         for text in (*lapses.describe_lapses(fault), *lapses.describe_warnings(fault)):
             print(f"Warning: {text}.")
+
+
+def describe_kept_data(target: str, cluster: str) -> str:
+    """Return the note that a killed node or etcd member has not lost its unsynced data."""
+    command = f"argosy chaos power-cut {target}{cluster_name_flag(cluster)}"
+    return f"{target} keeps its unsynced data. To lose it, as in a power failure, use `{command}`."

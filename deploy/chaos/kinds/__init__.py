@@ -11,6 +11,7 @@ from argosy.deploy.chaos.kinds.kill import KillFault
 from argosy.deploy.chaos.kinds.loss import PacketLossFault
 from argosy.deploy.chaos.kinds.partition import PartitionFault
 from argosy.deploy.chaos.kinds.pause import PauseFault
+from argosy.deploy.chaos.kinds.power_cut import PowerCutFault
 from argosy.deploy.chaos.kinds.rate import RateLimitFault
 from argosy.deploy.chaos.kinds.restart import RestartFault
 from argosy.deploy.chaos.kinds.skew_clock import SkewClockFault
@@ -19,6 +20,7 @@ from argosy.deploy.chaos.vocabulary import KIND_ALIASES
 
 FAULT_KINDS: Final[tuple[FaultKind, ...]] = (
     KillFault(),
+    PowerCutFault(),
     PauseFault(),
     RestartFault(),
     PartitionFault(),

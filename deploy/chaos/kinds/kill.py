@@ -1,5 +1,6 @@
-"""The `kill` fault: sends SIGKILL to a process, or simulates a node's power failure.
+"""The `kill` fault: sends SIGKILL to a process, or to all processes of a node, which first goes silent.
 
+Unsynced data is kept, because it is in the host's page cache; `power_cut` loses it.
 The supervisor or the node's PID 1 restarts the target, unless `hold` has created the file that they check before each
 start.
 """
@@ -9,14 +10,16 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+from collections.abc import Mapping
 from dataclasses import replace
 
 from argosy.base.well_known import cluster_name_flag
-from argosy.deploy.chaos import journal
-from argosy.deploy.chaos.components import SUPERVISOR, LocalCluster
+from argosy.deploy.chaos.components import NODE, SUPERVISOR, LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
+from argosy.deploy.chaos.kinds import holds
 from argosy.deploy.chaos.kinds.pause import record_kill
-from argosy.deploy.linux import cgroups
+from argosy.deploy.linux import cgroups, children
+from argosy.deploy.network.network import build_network
 
 HOLD_SETTING = "hold"
 
@@ -24,7 +27,7 @@ HOLD_SETTING = "hold"
 class KillFault:
     """Kills the targets. With `hold`, they stay down until the fault is healed."""
 
-    name = "kill"
+    name = holds.KILL
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         """Check that the targets are running, and return the fault with their full names.
@@ -63,29 +66,44 @@ class KillFault:
 
         With the `hold` setting, first create the files that prevent their restart.
         """
-        pids = [cluster.find_process(name)[0] for name in fault.targets]
+        pids = {name: cluster.find_process(name)[0] for name in fault.targets}
         if fault.settings[HOLD_SETTING]:
-            for name in fault.targets:
-                path = cluster.layout.hold_file(name)
-                os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-                with open(path, "w", encoding="ascii"):
-                    pass
-        record_kill(cluster, fault.targets)
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
-        for node in cluster.config.nodes:
-            if node.name in fault.targets:
-                cgroups.kill_processes(cluster.layout.node_cgroup(node.name))
+            holds.hold(cluster.layout, fault.targets)
+        network, nodes = build_network(cluster.layout, cluster.config), _list_nodes(cluster, fault)
+        try:
+            # The kernel would otherwise close the node's connections, which a dead machine cannot do.
+            network.disconnect_members(nodes)
+            kill_components(cluster, pids)
+        except BaseException:
+            network.connect_members(nodes)
+            raise
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        """Let the killed targets restart, except those that another active kill fault keeps down."""
-        others = {
-            name
-            for other in journal.list_active_faults(cluster.layout)
-            if other.kind == self.name
-            for name in other.targets
-        }
-        for name in set(fault.targets) - others:
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(cluster.layout.hold_file(name))
+        """Let the killed targets restart, except those that another active fault keeps down."""
+        names = holds.list_releasable(cluster.layout, fault.targets)
+        # An interrupted command may have disconnected a node without killing it.
+        alive = [name for name in _list_nodes(cluster, fault) if name in names and _is_alive(cluster, name)]
+        build_network(cluster.layout, cluster.config).connect_members(alive)
+        holds.release(cluster.layout, names)
+
+
+def kill_components(cluster: LocalCluster, pids: Mapping[str, int]) -> None:
+    """Send SIGKILL to components, given their PIDs by name, and to every process of those that are nodes."""
+    record_kill(cluster, pids)
+    for pid in pids.values():
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    for node in cluster.config.nodes:
+        if node.name in pids:
+            cgroups.kill_processes(cluster.layout.node_cgroup(node.name))
+
+
+def _list_nodes(cluster: LocalCluster, fault: Fault) -> list[str]:
+    return [item.name for item in cluster.components.values() if item.category == NODE and item.name in fault.targets]
+
+
+def _is_alive(cluster: LocalCluster, name: str) -> bool:
+    """Return whether a component runs and is not already exiting, which empties its command line."""
+    with contextlib.suppress(FaultError):
+        return bool(children.read_command_line(cluster.find_process(name)[0]))
+    return False

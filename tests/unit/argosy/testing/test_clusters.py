@@ -7,14 +7,17 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+import typer
 
+from argosy.cli.app import build_app
 from argosy.client import Client
 from argosy.host import SeededRng, real_host
 from argosy.objects.types import JsonObject
-from argosy.testing import Cluster, CommandFailed, base_cluster, kubectl_apply
+from argosy.testing import Cluster, CommandFailed, base_cluster, clusters, kubectl_apply
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 
@@ -303,3 +306,23 @@ def test_eventually_wakes_when_an_object_it_read_changes(
     small.wait("pod/a", "jsonpath={.status.phase}=Failed", timeout_s=90)
     changing.join()
     assert small._clock.monotonic() - began < 30
+
+
+@pytest.mark.parametrize(
+    "words", [("chaos pod kill", "web"), ("chaos", "pod", "kill", "web"), ("chaos pod", "kill", "web")]
+)
+def test_a_subcommand_may_be_a_separate_argument(
+    offline: Cluster, monkeypatch: pytest.MonkeyPatch, words: tuple[str, ...]
+) -> None:
+    monkeypatch.setattr(clusters, "run", lambda _line, typed, **_: SimpleNamespace(stdout=" ".join(typed)))
+    monkeypatch.setattr(clusters, "used", {})
+    assert offline.argosy(*words) == "argosy chaos pod kill --name none web"
+
+
+def test_every_command_group_is_known() -> None:
+    def list_groups(group: Any, prefix: str) -> Iterator[str]:
+        for name, command in group.commands.items():
+            if hasattr(command, "commands"):
+                yield from (prefix + name, *list_groups(command, f"{prefix}{name} "))
+
+    assert {"etcd", *list_groups(typer.main.get_command(build_app()), "")} == set(clusters.COMMAND_GROUPS)
