@@ -102,7 +102,7 @@ class NodeAgent:
         self._node_informer = informers.nodes(name)
         self._service_informer = informers.services()
         self.recorder = EventRecorder(client, host, "kubelet", node=name)
-        self.objects = ReferencedObjects(client, informers.single_object, self._wake, self._labels)
+        self.objects = ReferencedObjects(client, informers.single_object, self._wake, self._labels, self._is_live)
         self.relister = Relister(
             machine.runtime, host, config.runtime_relist_s, self._on_pod_relisted, machine.metrics
         )
@@ -307,6 +307,10 @@ class NodeAgent:
 
     def _wake(self, pod_uid: str) -> None:
         self.pods.wake(pod_uid)
+
+    def _is_live(self, pod_uid: str) -> bool:
+        worker = self.pods.workers.get(pod_uid)
+        return worker is not None and worker.has_object and not worker.is_terminal and not worker.is_removed
 
     def _on_probe_result(self, pod_uid: str) -> None:
         if worker := self.pods.workers.get(pod_uid):

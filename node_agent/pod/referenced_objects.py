@@ -2,6 +2,9 @@
 
 Each object has its own watch, because a node may read only the objects that its pods use. A change triggers a sync of
 those pods. Objects that no pod uses any more are dropped.
+
+As upstream (pkg/kubelet/util/manager/watch_based_manager.go), an immutable object is read only once. Even if it is
+recreated, new pods get the old data until no unfinished pod on this node refers to it.
 """
 
 from __future__ import annotations
@@ -64,6 +67,8 @@ class _Watched:
     task: asyncio.Task[None]
     users: dict[str, None] = field(default_factory=dict)
     """The UIDs of the pods that use the object."""
+    immutable: JsonObject | None = None
+    """The object as it was first read with `immutable: true`, after which it is no longer watched."""
 
 
 class ReferencedObjects:
@@ -75,12 +80,15 @@ class ReferencedObjects:
         informer_factory: Callable[[str, str, str], AnyInformer],
         on_change: Callable[[str], None],
         labels: Callable[[], Mapping[str, str]],
+        is_unfinished: Callable[[str], bool],
     ) -> None:
         """Create the cache. `informer_factory` builds the informer for one object from its plural, namespace and
         name.
 
         `on_change` is called with the UID of each pod that uses a changed object. `labels` returns the node's labels.
+        `is_unfinished` returns whether the pod with a UID may still run containers.
         """
+        self._is_unfinished = is_unfinished
         self._labels = labels
         self._client = client
         self._follow = informer_factory
@@ -96,6 +104,8 @@ class ReferencedObjects:
             if key not in wanted:
                 self._unuse(key, uid)
         for key in wanted:
+            if key not in self._held.get(uid, ()):
+                self._drop_unused_immutable(key)
             self._watch(key).users[uid] = None
         self._held[uid] = wanted
 
@@ -125,10 +135,18 @@ class ReferencedObjects:
         May raise ApiError.
         """
         watched = self._watched.get((kind, namespace, name))
-        if watched is not None and watched.informer.has_synced:
-            found = watched.informer.get(f"{namespace}/{name}")
-            if found is not None:
-                return found
+        if watched is None:
+            return await self._fetch(kind, namespace, name)
+        if watched.immutable is not None:
+            return watched.immutable
+        found = watched.informer.get(f"{namespace}/{name}") if watched.informer.has_synced else None
+        found = found or await self._fetch(kind, namespace, name)
+        if found is not None and found.get("immutable"):
+            watched.immutable = found
+            watched.task.cancel()
+        return found
+
+    async def _fetch(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         try:
             group = "node.k8s.io" if kind == RUNTIME_CLASS_RESOURCE else ""
             return await self._client.resource(group, "v1", kind).get(name, namespace=namespace)
@@ -192,6 +210,12 @@ class ReferencedObjects:
 
         informer.add_handler(added=tell, updated=lambda _old, new: tell(new), deleted=tell)
         return watched
+
+    def _drop_unused_immutable(self, key: ObjectKey) -> None:
+        """Forget an immutable object whose pods have all finished, so that a new pod reads it again."""
+        watched = self._watched.get(key)
+        if watched is not None and watched.immutable is not None and not any(map(self._is_unfinished, watched.users)):
+            del self._watched[key]
 
     def _unuse(self, key: ObjectKey, pod_uid: str) -> None:
         watched = self._watched.get(key)

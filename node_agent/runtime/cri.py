@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy.node_agent.runtime import cdi, cni_results, containerd_images, pod_link
+from argosy.node_agent.runtime import cdi, cni_results, containerd_images, pod_link, runc_rules
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import (
     container_config_to_proto,
@@ -174,7 +174,7 @@ class CriRuntime:
             config = cdi.inject_devices(config)
         request = pb.CreateContainerRequest(
             pod_sandbox_id=sandbox_id,
-            config=container_config_to_proto(config, self._group_files),
+            config=container_config_to_proto(await runc_rules.enforce(config), self._group_files),
             sandbox_config=sandbox_config_to_proto(sandbox),
         )
         got = await self.call("CreateContainer", request, pb.CreateContainerResponse, timeout_s=CALL_TIMEOUT_S)
@@ -183,7 +183,13 @@ class CriRuntime:
     @finish_despite_cancel
     async def start_container(self, container_id: str) -> None:
         request = pb.StartContainerRequest(container_id=container_id)
-        await self.call("StartContainer", request, pb.StartContainerResponse, timeout_s=CALL_TIMEOUT_S)
+        try:
+            await self.call("StartContainer", request, pb.StartContainerResponse, timeout_s=CALL_TIMEOUT_S)
+        except rt.RuntimeFailure as failure:
+            if runc_rules.IMPOSSIBLE_COMMAND not in failure.message:
+                raise
+            status = await self.container_status(container_id)
+            raise rt.RuntimeFailure(status.annotations.get(rt.START_ERROR_ANNOTATION, failure.message)) from None
 
     @finish_despite_cancel
     async def update_container(self, container_id: str, resources: rt.Resources) -> None:

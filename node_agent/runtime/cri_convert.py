@@ -239,7 +239,7 @@ def container_status_from_proto(item: pb.ContainerStatus) -> rt.ContainerStatus:
         _seconds(item.finished_at),
         item.exit_code,
         item.reason,
-        item.message,
+        item.message and item.annotations.get(rt.START_ERROR_ANNOTATION, item.message),
         item.image.image,
         item.image_ref,
         item.log_path,

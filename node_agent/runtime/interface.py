@@ -21,6 +21,8 @@ TERMINATION_PATH_ANNOTATION = "io.kubernetes.container.terminationMessagePath"
 TERMINATION_POLICY_ANNOTATION = "io.kubernetes.container.terminationMessagePolicy"
 STATIC_POD_LABEL = "argosy.io/static-pod"
 RECURSIVE_READ_ONLY_ANNOTATION = "argosy.io/recursive-read-only"
+START_ERROR_ANNOTATION = "argosy.io/start-error"
+"""Why the container was created so that it cannot start (`runc_rules.py`)."""
 GRACE_PERIOD_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod"
 
 

@@ -83,19 +83,25 @@ def _with_group(entry: ProjectedFile, group: int | None) -> ProjectedFile:
 
 
 def _own_folder(path: str, group: int | None) -> None:
-    os.chmod(path, 0o755 if group is None else 0o2775)  # readable by the containers' users
     if group is not None:
         os.chown(path, -1, group)
-        os.chmod(path, 0o2775)  # noqa: S103
+    os.chmod(path, 0o755 if group is None else 0o2755)  # readable by the containers' users
+
+
+def make_directories(base: str, relative: str, group: int | None) -> None:
+    """Create the missing directories of `relative` under `base`, unless a file is in the way. May raise OSError."""
+    directory = base
+    for part in filter(None, relative.split("/")):
+        directory = os.path.join(directory, part)
+        if not os.path.lexists(directory):
+            os.mkdir(directory)
+            _own_folder(directory, group)
+        elif not os.path.isdir(directory):
+            return
 
 
 def _write_file(base: str, path: str, entry: ProjectedFile, group: int | None) -> None:
-    directory = base
-    for part in path.split("/")[:-1]:
-        directory = os.path.join(directory, part)
-        if not os.path.isdir(directory):
-            os.mkdir(directory)
-            _own_folder(directory, group)
+    make_directories(base, os.path.dirname(path), group)
     with open(os.path.join(base, path), "wb") as file:
         file.write(entry.content)
         if group is not None or entry.user:
@@ -118,7 +124,7 @@ def _link_names(volume: str, payload: Payload) -> None:
             os.unlink(path)
     for name, user in names.items():
         path = os.path.join(volume, name)
-        # As upstream, a directory that was created for an absent subPath stays when its key appears.
+        # As upstream, a directory that was created for an absent subPath or a nested mount hides its key.
         if not os.path.lexists(path):
             os.symlink(os.path.join(DATA_LINK_NAME, name), path)
             if user:

@@ -12,7 +12,6 @@ from pathlib import Path
 
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.volumes import local_disk, mount_options, nfs
-from argosy.node_agent.volumes.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 from argosy.node_agent.volumes.csi import pvc_resize
 from argosy.node_agent.volumes.host_path import ensure_host_path
 from argosy.node_agent.volumes.ownership import apply_fs_group
@@ -21,6 +20,7 @@ from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import volume_binding as matching
+from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 
 class _PvcBackedVolume:

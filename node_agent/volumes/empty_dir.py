@@ -30,7 +30,7 @@ class EmptyDirVolume:
         in_memory = medium == "Memory"
         if context.is_new or not _is_there(context.path, in_memory=in_memory):
             create_empty_dir(
-                context.path, context.fs_group, in_memory=in_memory, size_bytes=_memory_limit_bytes(context)
+                context.path, context.fs_group, in_memory=in_memory, size_bytes=memory_limit_bytes(context)
             )
         return context.path
 
@@ -54,7 +54,7 @@ def _is_there(path: str, *, in_memory: bool) -> bool:
     return os.path.ismount(path) if in_memory else os.path.isdir(path)
 
 
-def _memory_limit_bytes(context: VolumeContext) -> int:
+def memory_limit_bytes(context: VolumeContext) -> int:
     """Return the smallest of the volume's, pod's and node's memory limits, or 0 if there is none."""
     limit_texts = (
         (context.volume.get(EmptyDirVolume.source_field) or {}).get("sizeLimit"),

@@ -6,8 +6,8 @@ import os
 import stat
 from collections.abc import Callable
 
-from argosy.node_agent.volumes.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 from argosy.node_agent.volumes.source import VolumeContext
+from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 _CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
     "Directory": (stat.S_ISDIR, "a directory"),

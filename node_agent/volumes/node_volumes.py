@@ -21,7 +21,6 @@ from argosy.node_agent.pod_spec.environment import PodRuntimeInfo, expand_variab
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import Device, FilesystemMount, Mount, MountPropagation
 from argosy.node_agent.volumes import atomic, mounts, nfs, subpath
-from argosy.node_agent.volumes.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 from argosy.node_agent.volumes.csi.source import POD_DEVICES_DIR, POD_VOLUMES_DIR, LazyCsiManager
 from argosy.node_agent.volumes.empty_dir import disk_usage_bytes
 from argosy.node_agent.volumes.source import VolumeContext, VolumePlugin, is_read_only
@@ -30,6 +29,7 @@ from argosy.node_agent.volumes.tokens import TokenCache
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 if TYPE_CHECKING:
     from argosy.node_agent.volumes.csi.manager import CsiManager

@@ -36,7 +36,7 @@ REVIEWED = {
     "deploy/envtest/spare.py:adopt_launcher_context": "the thread only waits for its client to go",
     "deploy/linux/netns.py:run_in_namespace": "the caller joins the thread and raises its failure",
     "etcd/storage/writers.py:__init__": "the thread passes every failure to the event loop",
-    "node_agent/volumes/bounded_io.py:_start_thread": "the thread passes every failure to the event loop",
+    "argosy/tasks/bounded_io.py:_start_thread": "the thread passes every failure to the event loop",
 }
 """Functions that start a task or thread by themselves and do not await it, and how its failure is noticed."""
 OFTEN_EMPTY = {"TimeoutError", "EOFError", "Exception", "BaseException"}

@@ -98,3 +98,43 @@ def test_view_role_cannot_read_secrets(cluster: Cluster, space: str) -> None:
         cluster.eventually(lambda asked=asked: cluster.kubectl_result(*asked).stdout.strip(), equals=allowed)
     refused = cluster.kubectl_result("get", "secret", "closed", "-n", space, "--as=jane")
     assert 'User "jane" cannot get resource "secrets"' in refused.stderr
+
+
+@pytest.mark.parametrize("handler", ["default", "runc"])
+def test_nested_mounts_and_nul_bytes_behave_as_under_runc(cluster: Cluster, space: str, handler: str) -> None:
+    head = {"apiVersion": "v1", "metadata": {"name": "nested", "namespace": space}}
+    cluster.apply({**head, "kind": "ConfigMap", "data": {"key": "left\0right"}})
+    runtime_class = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": NAMESPACE}}
+    if handler == "runc":
+        cluster.apply({**runtime_class, "handler": handler})
+
+    def mounted(outer: str, inner: str, **more: str) -> dict[str, object]:
+        first = {"name": outer, "mountPath": "/v", "readOnly": True}
+        return {"volumeMounts": [first, {"name": inner, "mountPath": "/v/key", **more}]}
+
+    cases = {
+        "directory": (mounted("config", "empty"), ""),
+        "file": (mounted("config", "override", subPath="key"), "not a directory"),
+        "read-only": (mounted("empty", "config"), "read-only file system"),
+        "nul": ({"envFrom": [{"configMapRef": {"name": "nested"}}]}, 'variable "key": value contains nul byte'),
+    }
+    volumes = [{"name": name, "configMap": {"name": "nested"}} for name in ("config", "override")]
+    spec = {
+        "restartPolicy": "Never",
+        "runtimeClassName": NAMESPACE if handler == "runc" else None,
+        "volumes": [*volumes, {"name": "empty", "emptyDir": {}}],
+        "containers": [
+            {"name": name, "image": "busybox:1.35", "command": ["touch", "/v/key/file"], **fields}
+            for name, (fields, _) in cases.items()
+        ],
+    }
+    cluster.apply(
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": handler, "namespace": space}, "spec": spec}
+    )
+    cluster.wait(f"pod/{handler}", "jsonpath={.status.phase}=Failed", "-n", space)
+    for status in cluster.get("pod", handler, "-n", space)["status"]["containerStatuses"]:
+        ended, cause = status["state"]["terminated"], cases[status["name"]][1]
+        assert (ended["reason"], ended["exitCode"]) == (("StartError", 128) if cause else ("Completed", 0)), status
+        assert cause in ended.get("message", "").lower()
+    if handler == "runc":
+        cluster.kubectl("delete", "runtimeclass", NAMESPACE)

@@ -1,6 +1,6 @@
 import pytest
 
-from argosy.node_agent.volumes import bounded_io
+from argosy.tasks import bounded_io
 
 
 @pytest.fixture(autouse=True)

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.volumes import bounded_io
 from argosy.node_agent.volumes.host_path import ensure_host_path
+from argosy.tasks import bounded_io
 from tests.scene import real_time, scene
 
 

@@ -232,3 +232,51 @@ def test_a_volume_is_left_alone_until_a_container_uses_it(tmp_path: Path, source
     pod["spec"]["ephemeralContainers"] = [{"name": "debug", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}]
     with pytest.raises(VolumeError, match=r"not found|not supported"):
         node.set_up(pod)
+
+
+@needs_root
+@pytest.mark.parametrize(
+    ("source", "group", "modes"),
+    [
+        ({"configMap": {"name": "cfg"}}, None, (0o777, 0o755)),
+        ({"configMap": {"name": "cfg"}}, 2000, (0o2777, 0o2755)),
+        ({"secret": {"secretName": "cfg"}}, None, (0o1777, 0o755)),
+        ({"downwardAPI": {}}, 2000, (0o3777, 0o2755)),
+        ({"projected": {"sources": [{"secret": {"name": "cfg"}}]}}, 2000, (0o3777, 0o2755)),
+    ],
+)
+def test_directories_have_upstreams_modes(
+    tmp_path: Path, source: JsonObject, group: int | None, modes: tuple[int, int]
+) -> None:
+    node = Node(tmp_path)
+    node.objects.config_maps["cfg"] = node.objects.secrets["cfg"] = {"data": {"a": "YQ=="}}
+    pod = pod_with_volume(source, securityContext={"fsGroup": group})
+    node.set_up(pod)
+    try:
+        found = [os.stat(node.path(pod) / name) for name in ("", "..data")]
+        assert tuple(each.st_mode & 0o7777 for each in found) == modes
+        assert {os.lstat(node.path(pod) / name).st_gid for name in ("", "..data")} == {group or 0}
+    finally:
+        node.tear_down()
+
+
+def test_nested_mount_points_are_directories_that_hide_keys_and_survive_updates(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.objects.config_maps["cfg"] = {"data": {"kept": "1", "hidden": "2"}}
+    paths = ("/v/a/b/", "/v/a/b/deeper", "//v/hidden", "/v/../outside", "/v2/beside")
+    inner = [{"name": "other", "mountPath": path} for path in paths]
+    outer = {"name": "v", "mountPath": "/v/"}
+    pod = pod_with_volume(
+        {"configMap": {"name": "cfg"}},
+        containers=[{"name": "main", "volumeMounts": [outer, *inner]}],
+        initContainers=[{"name": "init", "volumeMounts": [outer, {"name": "other", "mountPath": "/v/init"}]}],
+        ephemeralContainers=[{"name": "apart", "volumeMounts": [{"name": "other", "mountPath": "/v/apart"}]}],
+    )
+    node.set_up(pod)
+    node.objects.config_maps["cfg"] = {"data": {"kept": "3", "hidden": "4"}}
+    node.set_up(pod)
+    volume = node.path(pod)
+    visible = {path.name: path.is_dir() for path in volume.iterdir() if not path.name.startswith("..")}
+    assert visible == {"a": True, "hidden": True, "init": True, "kept": False}
+    assert list((volume / "a/b").iterdir()) == []
+    assert [path.name for path in volume.parent.iterdir()] == ["v"]

@@ -13,12 +13,13 @@ from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config, build_hollow_kubelet
 from argosy.node_agent.plugins.handshake import register_plugin
 from argosy.node_agent.plugins.registry import PluginRegistry
-from argosy.node_agent.volumes import bounded_io, mounts
+from argosy.node_agent.volumes import mounts
 from argosy.node_agent.volumes.csi.source import LazyCsiManager
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import virtual
+from argosy.tasks import bounded_io
 from argosy.wire.memory import MemoryNetwork
 from tests.csi_driver import NAME, DirectoryDriver
 from tests.unit.node_agent.node_world import NODE, NodeApi, World, make_pod

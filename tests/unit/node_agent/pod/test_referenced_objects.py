@@ -1,0 +1,58 @@
+"""Tests for when pods see changes of the ConfigMaps and Secrets that they refer to."""
+
+import asyncio
+
+import pytest
+
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
+
+
+def put_settings(world: World, value: str, **fields: object) -> None:
+    metadata = {"name": "settings", "namespace": "default"}
+    world.api.put("configmaps", {"kind": "ConfigMap", "metadata": metadata, "data": {"a": value}, **fields})
+
+
+def reader(name: str, **spec: object) -> JsonObject:
+    container = {"name": "main", "image": "busybox:1", "envFrom": [{"configMapRef": {"name": "settings"}}]}
+    return make_pod(name, containers=[container], **spec)
+
+
+async def value_for_new_pod(world: World, name: str, **spec: object) -> str:
+    """Start a pod that refers to the ConfigMap, and return the value that the kubelet then has."""
+    world.api.put("pods", reader(name, **spec))
+    await world.wait_until(lambda: world.container(f"default/{name}").get("containerID"))
+    assert world.agent is not None
+    found = await world.agent.objects.config_map("default", "settings")
+    assert found is not None
+    return str(found["data"]["a"])
+
+
+@pytest.mark.parametrize(("immutable", "expected"), [(True, "old"), (False, "new")])
+@scene(run_on_node)
+async def test_a_recreated_immutable_object_stays_cached_while_a_pod_uses_it(
+    world: World, *, immutable: bool, expected: str
+) -> None:
+    put_settings(world, "old", immutable=immutable)
+    assert await value_for_new_pod(world, "first") == "old"
+    world.api.remove("configmaps", "default/settings")
+    put_settings(world, "new", immutable=immutable)
+    await asyncio.sleep(100)
+    assert await value_for_new_pod(world, "second") == expected
+
+    for name in ("first", "second"):
+        await world.delete(name)
+    await world.wait_until(lambda: not world.api.all("pods"))
+    assert await value_for_new_pod(world, "third") == "new"
+
+
+@scene(run_on_node)
+async def test_a_finished_pod_does_not_keep_an_immutable_object_cached(world: World) -> None:
+    put_settings(world, "old", immutable=True)
+    ends = {"fake.argosy.dev/exit-after-s": "1"}
+    assert await value_for_new_pod(world, "job", restartPolicy="Never", annotations=ends) == "old"
+    await world.wait_until(lambda: world.status("default/job")["phase"] == "Succeeded")
+    world.api.remove("configmaps", "default/settings")
+    put_settings(world, "new", immutable=True)
+    assert await value_for_new_pod(world, "next") == "new"
