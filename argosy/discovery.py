@@ -84,14 +84,31 @@ class Handles(Documents, Protocol):
 
 async def discover(client: Documents) -> Discovery:
     """Return every resource that the cluster serves, each once and in its group's preferred version."""
-    found = await _discover_all_versions(client)
+    return keep_preferred_versions(await discover_all_versions(client))
+
+
+def keep_preferred_versions(found: Discovery) -> Discovery:
+    """Return each resource in only the first version that discovery lists, which is the preferred one."""
     preferred: dict[tuple[str, str], ApiResource] = {}
     for each in found.resources:
         preferred.setdefault((each.group, each.plural), each)
     return Discovery(tuple(preferred.values()), found.stale)
 
 
-async def _discover_all_versions(client: Documents) -> Discovery:
+def index_by_kind(found: Discovery) -> dict[tuple[str, str], dict[str, ApiResource]]:
+    """Return the resources by group and kind, and then by version, with the preferred version first.
+
+    As in client-go's `restmapper.NewDiscoveryRESTMapper`, a kind is also found in lower case.
+    """
+    index: dict[tuple[str, str], dict[str, ApiResource]] = {}
+    for each in found.resources:
+        for kind in (each.kind, each.kind.lower()):
+            index.setdefault((each.group, kind), {}).setdefault(each.version, each)
+    return index
+
+
+async def discover_all_versions(client: Documents) -> Discovery:
+    """Return every resource that the cluster serves, once for each of its versions."""
     found: list[ApiResource] = []
     stale: list[str] = []
     for path in PATHS:
@@ -201,7 +218,7 @@ async def lookup(client: Handles, name: str) -> ApiResource:
     has.
     """
     short, group = _split_group(name)
-    for each in (await _discover_all_versions(client)).resources:
+    for each in (await discover_all_versions(client)).resources:
         if each.is_called(short) and group in (None, each.group, f"{each.version}.{each.group}"):
             return each
     raise _unknown_resource_error(name)

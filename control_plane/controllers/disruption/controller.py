@@ -60,6 +60,8 @@ class DisruptionController(Controller):
         self._owners = {
             ("apps", "ReplicaSet"): self._sets,
             ("apps", "Deployment"): self._deployments,
+            ("extensions", "ReplicaSet"): self._sets,
+            ("extensions", "Deployment"): self._deployments,
             ("apps", "StatefulSet"): self.informer(STATEFUL_SETS),
             ("", "ReplicationController"): self.informer(REPLICATION_CONTROLLERS),
         }
@@ -69,7 +71,7 @@ class DisruptionController(Controller):
         self._pods.add_index(LABEL_INDEX, by_labels)
         self.enqueue_changes(self._pdbs)
         self._pods.add_handler(added=self._pod_added, updated=self._pod_updated, deleted=self._pod_changed)
-        for owners in self._owners.values():
+        for owners in dict.fromkeys(self._owners.values()):
             owners.add_handler(updated=self._scaled)
 
     def loops(self) -> tuple[Loop, ...]:

@@ -5,16 +5,12 @@ Upstream: `getScaleController` in `pkg/controller/disruption/disruption.go`.
 
 from __future__ import annotations
 
-from typing import Final
-
 from argosy.client import Client
-from argosy.discovery import ApiResource, discover
+from argosy.discovery import ApiResource, discover_all_versions, index_by_kind
 from argosy.kinds import KINDS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-
-MAX_CACHED_KINDS: Final = 1000
 
 
 class ScaleError(Exception):
@@ -26,7 +22,7 @@ class ScaleReader:
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._known: dict[tuple[str, str], ApiResource] = {}
+        self._known: dict[tuple[str, str], dict[str, ApiResource]] = {}
 
     async def get_replicas(self, owner: JsonObject, namespace: str) -> int | None:
         """Return the desired replicas of the referenced owner, or None if it does not exist.
@@ -52,18 +48,19 @@ class ScaleReader:
 
     async def _plural(self, group: str, version: str, kind: str) -> str:
         built_in = KINDS.get_by_kind(group, kind)
-        if built_in is not None:
+        if built_in is not None and version == built_in.version:
             return built_in.plural
-        found = self._known.get((group, kind))
+        if version not in self._known.get((group, kind), {}):
+            self._known = index_by_kind(await discover_all_versions(self._client))
+        found = self._known.get((group, kind), {}).get(version)
         if found is None:
-            resources = (await discover(self._client)).resources
-            self._known = {(each.group, each.kind): each for each in resources[:MAX_CACHED_KINDS]}
-            found = self._known.get((group, kind))
-        if found is None:
-            raise ScaleError(f'no matches for kind "{kind}" in version "{group}/{version}"')
+            raise ScaleError(f'no matches for kind "{kind}" in version "{_api_version(group, version)}"')
         return found.plural
 
 
+def _api_version(group: str, version: str) -> str:
+    return f"{group}/{version}" if group else version
+
+
 def _no_scale_error(group: str, version: str, plural: str) -> ScaleError:
-    named = f"{group}/{version}" if group else version
-    return ScaleError(f"{named}, Resource={plural} does not implement the scale subresource")
+    return ScaleError(f"{_api_version(group, version)}, Resource={plural} does not implement the scale subresource")

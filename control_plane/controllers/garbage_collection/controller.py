@@ -3,6 +3,9 @@
 Upstream: `pkg/controller/garbagecollector/garbagecollector.go`. The graph (graph.py) only selects which objects to
 examine. Before deleting anything, the collector reads the object and its owners from the API server and checks their
 UIDs. Queue keys are `delete/UID` and `orphan/UID`.
+
+An object is left alone if one of its owners cannot be looked up: the reference's apiVersion and kind are not served,
+or a cluster-scoped object names a namespaced owner. A matching UID does not make up for that.
 """
 
 from __future__ import annotations
@@ -10,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import OrderedDict
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
 from argosy import logs
@@ -24,8 +28,9 @@ from argosy.control_plane.controllers.garbage_collection.graph import (
     ObjectIdentity,
     OwnershipGraph,
     blocks_owner_deletion,
+    refers_to,
 )
-from argosy.discovery import NEWCOMERS, ApiResource, discover
+from argosy.discovery import NEWCOMERS, ApiResource, discover_all_versions, index_by_kind, keep_preferred_versions
 from argosy.informer import Handler, Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -41,6 +46,17 @@ DISCOVERY_INTERVAL_S: Final = 30.0
 """The discovery interval, as upstream. A change to a CRD or an APIService triggers discovery immediately."""
 DISCOVERY_RETRY_S: Final = 1.0
 CACHE_SYNC_TIMEOUT_S: Final = 30.0
+
+
+@dataclass(frozen=True)
+class _DeletedObject:
+    identity: ObjectIdentity
+    api_versions: tuple[str, ...]
+    """The versions in which its kind was served when it was deleted."""
+
+    def is_named_by(self, reference: JsonObject, namespace: str) -> bool:
+        """Return whether an owner reference of an object in `namespace` was a valid reference to this object."""
+        return reference.get("apiVersion") in self.api_versions and refers_to(reference, self.identity, namespace)
 
 
 class GarbageCollector(Controller):
@@ -59,12 +75,13 @@ class GarbageCollector(Controller):
         self.graph = OwnershipGraph()
         self._absent: OrderedDict[ObjectIdentity, None] = OrderedDict()
         """Owners known to be absent, cached so that each is looked up once rather than once per dependent."""
-        self._deleted_uids: OrderedDict[str, None] = OrderedDict()
-        """The UIDs of objects whose deletion an informer reported. They are gone, even if their kind is not served.
-        """
+        self._deleted: OrderedDict[str, _DeletedObject] = OrderedDict()
+        """The objects whose deletion an informer reported, by UID. They are gone, even if their CRD has gone too."""
+        self._unresolved: dict[str, None] = {}
+        """The UIDs of objects with an owner whose kind is not served. They are retried when the kinds change."""
         self._informer_factory = context.informers
-        self._kinds: dict[tuple[str, str], ApiResource] = {}
-        """All served resources, by group and kind."""
+        self._kinds: dict[tuple[str, str], dict[str, ApiResource]] = {}
+        """All served resources, by group and kind, and then by version."""
         self._sources: dict[ApiResource, Informer] = {}
         self._handlers: dict[ApiResource, Handler] = {}
         self._changed = asyncio.Event()
@@ -119,13 +136,15 @@ class GarbageCollector(Controller):
     async def _discover(self) -> bool:
         """Start informers for newly served resources and stop those of removed ones. Return False on failure."""
         try:
-            found = await discover(self._client)
+            found = await discover_all_versions(self._client)
         except ApiError as error:
             log.warning("API discovery failed", error=error.message)
             return False
         self._discovery_incomplete = bool(found.stale)
-        self._kinds = {(each.group, each.kind): each for each in found.resources if "get" in each.verbs}
-        wanted = {each: None for each in found.resources if is_collectable(each)}
+        if (kinds := index_by_kind(found)) != self._kinds:
+            self._kinds = kinds
+            self._add([DELETE_KEY_PREFIX + uid for uid in self._unresolved])
+        wanted = {each: None for each in keep_preferred_versions(found).resources if is_collectable(each)}
         for each in wanted:
             if each not in self._sources:
                 informer = self._informer_factory.metadata_informer(each.group, each.version, each.plural)
@@ -145,15 +164,19 @@ class GarbageCollector(Controller):
         informer = self._sources.pop(resource)
         if all(other.plural != resource.plural or other.group != resource.group for other in self._sources):
             for obj in informer.list():
+                self._unresolved.pop(meta.uid(obj), None)
                 self._add(self.graph.remove(meta.uid(obj)))
         informer.remove_handler(self._handlers.pop(resource))
         await self._informer_factory.release(informer)
 
     def _watch(self, kind: ApiResource, informer: Informer) -> None:
+        def identify(obj: JsonObject) -> ObjectIdentity:
+            return ObjectIdentity(kind.api_version, kind.kind, meta.namespace(obj), meta.name(obj), meta.uid(obj))
+
         def put(obj: JsonObject) -> None:
-            identity = ObjectIdentity(kind.api_version, kind.kind, meta.namespace(obj), meta.name(obj), meta.uid(obj))
-            self._add(self.graph.put(identity, obj))
+            identity = identify(obj)
             self._report_cross_namespace_owners(identity, obj)
+            self._add(self.graph.put(identity, obj))
 
         def updated(_old: JsonObject, new: JsonObject) -> None:
             node = self.graph.get(meta.uid(new))
@@ -161,26 +184,31 @@ class GarbageCollector(Controller):
                 put(new)
 
         def removed(obj: JsonObject) -> None:
-            self._deleted_uids[meta.uid(obj)] = None
-            if len(self._deleted_uids) > MAX_DELETED_UIDS:
-                self._deleted_uids.popitem(last=False)
+            served = self._kinds.get((kind.group, kind.kind), {}).values()
+            api_versions = (kind.api_version, *(each.api_version for each in served))
+            self._deleted[meta.uid(obj)] = _DeletedObject(identify(obj), api_versions)
+            if len(self._deleted) > MAX_DELETED_UIDS:
+                self._deleted.popitem(last=False)
             self._gone(meta.uid(obj))
 
         self._handlers[kind] = informer.add_handler(added=put, updated=updated, deleted=removed)
 
     def _report_cross_namespace_owners(self, identity: ObjectIdentity, obj: JsonObject) -> None:
-        """Record a warning Event for each owner reference of `obj` that points to an object in another namespace.
+        """Record a warning Event for each reference across namespaces that `obj` is about to add to the graph.
 
-        Cross-namespace ownership is invalid, so the garbage collector treats such an owner as if it did not exist.
+        `obj` can be the dependent, or an owner that is observed after its dependents.
         """
+        node = self.graph.get(identity.uid)
+        known = {reference.get("uid") for reference in node.owners} if node is not None else set()
         for reference in meta.owner_references(obj):
-            owner = self.graph.get(str(reference.get("uid", "")))
-            if (
-                owner is not None
-                and not owner.is_virtual
-                and owner.identity.namespace not in ("", identity.namespace)
-            ):
+            owner = None if reference.get("uid") in known else self.graph.get(str(reference.get("uid", "")))
+            if owner and not owner.is_virtual and owner.identity.namespace not in ("", identity.namespace):
                 self._report_invalid_owner(identity, reference)
+        if node is not None and node.is_virtual and identity.namespace:
+            for dependent in self.graph.dependents(identity.uid):
+                if dependent.identity.namespace != identity.namespace:
+                    reference = next(each for each in dependent.owners if each.get("uid") == identity.uid)
+                    self._report_invalid_owner(dependent.identity, reference)
 
     def _report_invalid_owner(self, identity: ObjectIdentity, reference: JsonObject) -> None:
         named = (
@@ -198,6 +226,7 @@ class GarbageCollector(Controller):
         node = self.graph.get(uid)
         if node is not None:
             self._remember_absent(self._qualify(node.identity))
+        self._unresolved.pop(uid, None)
         self._add(self.graph.remove(uid))
 
     def _remember_absent(self, identity: ObjectIdentity) -> None:
@@ -220,23 +249,36 @@ class GarbageCollector(Controller):
     async def _attempt_delete(self, node: GraphNode) -> float | None:
         if node.being_deleted and not node.is_deleting_dependents:
             return None
-        resource = self._resource(node.identity.api_version, node.identity.kind)
-        if resource is None:
+        identity = node.identity
+        kind = self._kind(identity.api_version, identity.kind)
+        if kind is None:
             return UNKNOWN_KIND_RETRY_S
-        latest = await self._get_live(node.identity, resource)
+        if kind.namespaced and not identity.namespace:
+            return None  # A cluster-scoped object has named a namespaced owner.
+        resource = self._client.resource(kind.group, kind.version, kind.plural)
+        latest = await self._get_live(identity, resource)
+        if node.identity != identity:
+            return None  # A reference described the object wrongly, and an informer has reported it meanwhile.
         if latest is None:
-            self._gone(node.identity.uid)
+            self._gone(identity.uid)
             return None
         if node.is_virtual:
             # The object exists. If its kind has an informer, that will report it.
-            kind = self._kind(node.identity.api_version, node.identity.kind)
-            return UNOBSERVED_RETRY_S if kind is not None and kind in self._sources else None
+            return UNOBSERVED_RETRY_S if is_collectable(kind) else None
         if node.is_deleting_dependents:
             return await self._finish_foreground(node, latest, resource)
         references = meta.owner_references(latest)
         if not references or meta.is_deleting(latest):
             return None
         states = [await self._owner_state(node, reference) for reference in references]
+        if "unserved" not in states:
+            self._unresolved.pop(identity.uid, None)
+        elif identity.uid not in self._unresolved and self.graph.get(identity.uid) is node:
+            log.info("owner kind is not served by the API server", resource=kind.plural, name=meta.key(latest))
+            self._unresolved[identity.uid] = None
+            self._changed.set()
+        if "unserved" in states or "invalid" in states:
+            return None
         solid, dangling, waiting = (
             [ref for ref, state in zip(references, states, strict=True) if state == wanted]
             for wanted in ("solid", "dangling", "waiting")
@@ -259,19 +301,17 @@ class GarbageCollector(Controller):
         """Return the state of the owner that one of an object's owner references names.
 
         The result is "dangling" if the owner does not exist, "waiting" if it is in foreground deletion, and "solid"
-        if it exists or cannot be looked up. Raises ApiError if reading the owner fails.
+        if it exists. If it cannot be looked up, the result is "unserved" for its kind or "invalid" for its scope.
+        Raises ApiError if reading the owner fails.
         """
         uid = str(reference.get("uid", ""))
-        if uid in self._deleted_uids:
+        if (deleted := self._deleted.get(uid)) and deleted.is_named_by(reference, node.identity.namespace):
             return "dangling"
         kind = self._kind(str(reference.get("apiVersion", "")), str(reference.get("kind", "")))
         if kind is None:
-            self._changed.set()
-            log.info("owner kind is not served by the API server", kind=reference.get("kind"), uid=node.identity.uid)
-            return "solid"
+            return "unserved"
         if kind.namespaced and not node.identity.namespace:
-            self._report_invalid_owner(node.identity, reference)
-            return "solid"
+            return "invalid"
         namespace = node.identity.namespace if kind.namespaced else ""
         named = ObjectIdentity(kind.api_version, kind.kind, namespace, str(reference.get("name", "")), uid)
         if named in self._absent:
@@ -325,12 +365,14 @@ class GarbageCollector(Controller):
     # Reads and writes.
 
     def _kind(self, api_version: str, kind: str) -> ApiResource | None:
-        return self._kinds.get((api_version.rpartition("/")[0], kind))
+        group, _, version = api_version.rpartition("/")
+        found = self._kinds.get((group, kind), {}).get(version)
+        return found if found is not None and "get" in found.verbs else None
 
     def _qualify(self, identity: ObjectIdentity) -> ObjectIdentity:
         """Return the object identity in the form used to look up owners.
 
-        That form has the API version found by discovery, and no namespace if the kind is cluster-scoped.
+        That form has the kind as discovery spells it, and no namespace if the kind is cluster-scoped.
         """
         kind = self._kind(identity.api_version, identity.kind)
         if kind is None:

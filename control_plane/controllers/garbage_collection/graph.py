@@ -168,7 +168,7 @@ class OwnershipGraph:
             owner.dependents[node.identity.uid] = None
             return [DELETE_KEY_PREFIX + owner_uid]
         owner.dependents[node.identity.uid] = None
-        if owner.is_virtual or not _refers_to(reference, owner.identity, namespace):
+        if owner.is_virtual or not refers_to(reference, owner.identity, namespace):
             return [DELETE_KEY_PREFIX + node.identity.uid]
         if owner.is_deleting_dependents:
             return [DELETE_KEY_PREFIX + node.identity.uid]
@@ -199,13 +199,13 @@ def _owns(owner: GraphNode, dependent: GraphNode) -> bool:
     in the dependent's namespace.
     """
     return all(
-        _refers_to(ref, owner.identity, dependent.identity.namespace)
+        refers_to(ref, owner.identity, dependent.identity.namespace)
         for ref in dependent.owners
         if ref.get("uid") == owner.identity.uid
     )
 
 
-def _refers_to(reference: JsonObject, identity: ObjectIdentity, namespace: str) -> bool:
+def refers_to(reference: JsonObject, identity: ObjectIdentity, namespace: str) -> bool:
     """Return whether an owner reference names the API group, kind and name of the object `identity`.
 
     `namespace` is that of the object which holds the reference. The owner must be in the same namespace or be

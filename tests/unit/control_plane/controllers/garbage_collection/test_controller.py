@@ -117,6 +117,34 @@ async def test_cluster_scoped_owners_are_followed_and_unknown_kinds_are_not(clus
     assert await names(cluster) == ["of-thing"]
 
 
+@pytest.mark.parametrize("wrong", [{"apiVersion": "core/v1"}, {"apiVersion": "v1beta1"}, {"kind": "Configmap"}])
+@scene(run)
+async def test_dependent_outlives_an_owner_that_it_names_wrongly(cluster: Cluster, *, wrong: JsonObject) -> None:
+    cluster.start_controllers(GC)
+    owner = await cluster.create("configmaps", config_map("owner"))
+    await cluster.create("configmaps", config_map("leaked", owner | wrong))
+    await cluster.create("configmaps", config_map("also-leaked", owner, owner | wrong))
+    await cluster.create("configmaps", config_map("lower-case", owner | {"kind": "configmap"}))
+    await cluster.settle()
+    await cluster.delete("configmaps", "default/owner")
+    await cluster.settle(60)
+    assert await names(cluster) == ["also-leaked", "leaked"]
+
+
+@scene(run)
+async def test_cluster_scoped_dependent_outlives_a_namespaced_owner(cluster: Cluster) -> None:
+    cluster.start_controllers(GC)
+    owner = await cluster.create("configmaps", config_map("owner"))
+    await cluster.settle()
+    metadata = {"name": "n", "ownerReferences": [meta.owner_reference(owner)]}
+    await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": metadata})
+    await cluster.settle()
+    await cluster.delete("configmaps", "default/owner")
+    await cluster.settle(60)
+    assert await cluster.get("nodes", "n") is not None
+    assert len(await cluster.events("OwnerRefInvalidNamespace")) == 1
+
+
 @scene(run)
 async def test_foreground_deletion_of_an_ownership_cycle_completes(cluster: Cluster) -> None:
     cluster.start_controllers(GC)
