@@ -1,8 +1,13 @@
-"""Resolve the apiVersion and kind of a scaleTargetRef or targetRef to an API resource."""
+"""Resolve the group and kind of a scaleTargetRef or targetRef to an API resource.
+
+Upstream's HPA and VPA call `RESTMappings` with a group and kind, so a reference to a removed version still works.
+"""
 
 from __future__ import annotations
 
 from argosy.client import Client, Resource
+from argosy.discovery import discover_all_versions, index_by_kind
+from argosy.kinds import KINDS
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
@@ -11,12 +16,22 @@ class TargetLookupError(Exception):
     """The referenced kind is not served, or the target cannot be read or scaled."""
 
 
-async def resolve_target_resource(client: Client, reference: JsonObject) -> Resource:
-    """Return the built-in or custom resource that a reference names. Raises TargetLookupError if the lookup fails."""
+async def resolve_target_resource(client: Client, reference: JsonObject, *, check_version: bool = False) -> Resource:
+    """Return the resource that a reference names, in its preferred version. Raises TargetLookupError on failure.
+
+    The reference's version is ignored, unless `check_version` requires it to be served.
+    """
+    group, _, version = str(reference.get("apiVersion") or "").rpartition("/")
+    kind = str(reference.get("kind") or "")
+    builtin = KINDS.get_by_kind(group, kind)
+    if builtin is not None and (version == builtin.version or not check_version):
+        return client.resource(builtin.group, builtin.version, builtin.plural)
     try:
-        return await client.resource_of(reference)
+        served = index_by_kind(await discover_all_versions(client)).get((group, kind), {})
     except ApiError as error:
-        name, group = reference.get("kind") or "", str(reference.get("apiVersion") or "").rpartition("/")[0]
-        if error.code == 404:
-            raise TargetLookupError(f'no matches for kind "{name}" in group "{group}"') from None
-        raise TargetLookupError(f'kind "{name}" in group "{group}" cannot be looked up: {error.message}') from None
+        raise TargetLookupError(f'kind "{kind}" in group "{group}" cannot be looked up: {error.message}') from None
+    if check_version and version not in served:
+        raise TargetLookupError(f'no matches for kind "{kind}" in version "{reference.get("apiVersion")}"')
+    for preferred in served.values():
+        return client.resource(group, preferred.version, preferred.plural)
+    raise TargetLookupError(f'no matches for kind "{kind}" in group "{group}"')

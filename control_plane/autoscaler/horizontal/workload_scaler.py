@@ -39,11 +39,11 @@ class WorkloadScaler(Controller[Config]):
         """The source of metrics."""
         return self._metrics
 
-    async def resolve_target(self, reference: JsonObject) -> Resource:
+    async def resolve_target(self, reference: JsonObject, *, check_version: bool = False) -> Resource:
         """Return the resource that a scaleTargetRef names. Raises TargetLookupError if the lookup fails."""
         kind = str(reference.get("apiVersion")), str(reference.get("kind"))
         if (found := self._apps_resources.get(kind)) is None:
-            found = await resolve_target_resource(self._client, reference)
+            found = await resolve_target_resource(self._client, reference, check_version=check_version)
             if kind[0] == "apps/v1":
                 self._apps_resources[kind] = found
         return found

@@ -180,7 +180,10 @@ class ScaledObjectController(WorkloadScaler):
         """Fetch the target's scale subresource. Raises TargetLookupError if the kind is unknown or the request
         fails.
         """
-        resource, name = await self.resolve_target(scaled.target), str(scaled.target["name"])
+        # KEDA's `ParseGVKR` knows these two kinds, and looks up any other in the version that the target names.
+        is_known = scaled.target["kind"] in ("Deployment", "StatefulSet")
+        resource = await self.resolve_target(scaled.target, check_version=not is_known)
+        name = str(scaled.target["name"])
         try:
             return ScaleTarget(resource, await self.read_scale(resource, name, meta.namespace(item)))
         except ApiError as error:

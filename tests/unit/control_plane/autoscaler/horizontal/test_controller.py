@@ -260,6 +260,18 @@ async def test_a_missing_target_and_an_unknown_kind_are_named(world: World) -> N
 
 
 @scene(run)
+async def test_a_target_is_found_by_group_and_kind_whatever_its_version(world: World) -> None:
+    await start_controller(world)
+    for name, api_version in (("old", "apps/v1beta1"), ("moved", "extensions/v1beta1")):
+        hpa = autoscaler(name)
+        hpa["spec"]["scaleTargetRef"]["apiVersion"] = api_version
+        world.api.put("horizontalpodautoscalers", hpa)
+    await world.settle(5)
+    assert condition(world, "AbleToScale", "old")[0] == "True"
+    assert set(world.events("FailedGetScale")) == {'no matches for kind "Deployment" in group "extensions"'}
+
+
+@scene(run)
 async def test_two_autoscalers_of_the_same_pods_do_nothing(world: World) -> None:
     await start_controller(world)
     world.api.put("horizontalpodautoscalers", autoscaler("one"))
