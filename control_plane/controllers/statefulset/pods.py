@@ -185,6 +185,7 @@ def new_pod(set_: JsonObject, ordinal: int, revision: str) -> JsonObject:
     name = f"{meta.name(set_)}-{ordinal}"
     metadata: JsonObject = {
         "name": name,
+        "generateName": f"{meta.name(set_)}-",
         "namespace": meta.namespace(set_),
         "labels": {**meta.labels(template), **identity_labels(name, ordinal), REVISION_LABEL: revision},
         "ownerReferences": [meta.owner_reference(set_)],

@@ -52,6 +52,7 @@ async def test_pods_come_in_order_with_names_labels_and_volumes(world: World) ->
         "app": "db", "statefulset.kubernetes.io/pod-name": "db-1", "apps.kubernetes.io/pod-index": "1",
         "controller-revision-hash": revision,
     }  # fmt: skip
+    assert meta.metadata(second)["generateName"] == "db-"
     assert (meta.spec(second)["hostname"], meta.spec(second)["subdomain"]) == ("db-1", "db")
     assert meta.spec(second)["volumes"] == [{"name": "data", "persistentVolumeClaim": {"claimName": "data-db-1"}}]
     owner = meta.controller_of(first)
