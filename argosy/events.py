@@ -167,16 +167,9 @@ class EventRecorder:
 
         `obj` is an object with apiVersion and kind, or an ObjectReference. `type` is `Normal` or `Warning`.
         """
-        if len(self._queue) >= QUEUE_EVENTS:
-            self.dropped += 1
-            return
         involved = reference(obj, field_path)
         now = self._host.clock.now()
-        self._last_ns = max(int(now * 1e9), self._last_ns + 1)
-        metadata: JsonObject = {
-            "name": self._name(str(involved["name"])),
-            "namespace": involved.get("namespace") or "default",
-        }
+        metadata = self._new_metadata(involved, now)
         if annotations:
             metadata["annotations"] = dict(annotations)
         source = {"component": self._component}
@@ -197,8 +190,18 @@ class EventRecorder:
             "firstTimestamp": rfc3339(now),
             "lastTimestamp": rfc3339(now),
         }
+        self._enqueue(event)
+
+    def _new_metadata(self, involved: JsonObject, now_s: float) -> JsonObject:
+        self._last_ns = max(int(now_s * 1e9), self._last_ns + 1)
+        return {"name": self._name(str(involved["name"])), "namespace": involved.get("namespace") or "default"}
+
+    def _enqueue(self, event: JsonObject) -> None:
+        if len(self._queue) >= QUEUE_EVENTS:
+            self.dropped += 1
+            return
         self._queue.append((self._host.clock.monotonic() + GIVE_WAY_S, event))
-        if type != "Normal" or len(self._queue) > QUEUE_EVENTS // 2:
+        if event["type"] != "Normal" or len(self._queue) > QUEUE_EVENTS // 2:
             self._mark_queue_urgent()
         self._idle.clear()
         self._wake.set()
@@ -236,7 +239,7 @@ class EventRecorder:
         taken: dict[tuple[str, str], JsonObject] = {}
         while self._queue and len(taken) < (MAX_LOW_PRIORITY_WRITES if self._urgent else AT_ONCE):
             event = self._queue[0][1]
-            involved = meta.namespace(event), event["involvedObject"]["name"]
+            involved = meta.namespace(event), (event.get("regarding") or event["involvedObject"])["name"]
             if involved in taken:
                 break
             taken[involved] = self._queue.popleft()[1]
@@ -258,22 +261,28 @@ class EventRecorder:
             self.dropped += 1
             return
         final, key = correlated
+        if await self._write_with_retries(final):
+            self._correlator.remember(key, final)
+        else:
+            self._correlator.forget(key)
+
+    async def _write_with_retries(self, event: JsonObject) -> bool:
+        """Write an Event and return whether that succeeded."""
         for attempt in range(UNAVAILABLE_ATTEMPTS):
             try:
                 async with self._traffic.low_priority_write():
-                    await self._write(final)
-                self._correlator.remember(key, final)
-                return
+                    await self._write(event)
+                return True
             except ApiError as error:
                 if error.code < 500 and error.code != 429:
-                    log.debug("event rejected", reason=final["reason"], error=error.message)
+                    log.debug("event rejected", reason=event["reason"], error=error.message)
                     break
-                log.debug("failed to write event", reason=final["reason"], attempt=attempt, error=error.message)
+                log.debug("failed to write event", reason=event["reason"], attempt=attempt, error=error.message)
                 if error.code != 503 and attempt + 1 >= ATTEMPTS:
                     break
                 await asyncio.sleep(min(MAX_RETRY_S, RETRY_S * 2**attempt) * (0.5 + self._host.rng.random()))
-        self._correlator.forget(key)
         self.dropped += 1
+        return False
 
     async def _write(self, event: JsonObject) -> None:
         if event["count"] > 1:

@@ -36,8 +36,8 @@ from argosy.control_plane.scheduler.metrics import SchedulerMetrics
 from argosy.control_plane.scheduler.placer import ProfileRunner, UnschedulableResult
 from argosy.control_plane.scheduler.queue import ClusterEvent, QueuedPod, SchedulingQueue
 from argosy.control_plane.scheduler.writer import REASON_SCHEDULER_ERROR, PendingBinding, Preemption, SchedulerWriter
+from argosy.daemon.event_series import EventSeriesRecorder
 from argosy.election import LeaderElector, LeaseConfig
-from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import InformerFactory
 from argosy.objects import meta
@@ -89,7 +89,7 @@ class Scheduler:
         self._client = client
         self._factory = InformerFactory(client, host, lean=True)
         self._factory.unserved_resources = versions.current().unserved_resources
-        self._recorders = {item.name: EventRecorder(client, host, item.name) for item in settings.profiles}
+        self._recorders = {item.name: EventSeriesRecorder(client, host, item.name) for item in settings.profiles}
         self._writer = SchedulerWriter(client, host, self._recorders, config.parallel_binds)
         self._extenders = ExtenderChain(settings.extenders, http or StreamHttpClient(), self._factory)
         self._extender_tasks: dict[asyncio.Task[None], None] = {}

@@ -16,7 +16,7 @@ from argosy import logs
 from argosy.client import Client, PatchType
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import PREEMPTION_REASON
-from argosy.events import EventRecorder
+from argosy.daemon.event_series import EventSeriesRecorder
 from argosy.host import Host
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError, unavailable
@@ -75,7 +75,9 @@ class SchedulerWriter:
     evictions.
     """
 
-    def __init__(self, client: Client, host: Host, recorders: Mapping[str, EventRecorder], parallel: int) -> None:
+    def __init__(
+        self, client: Client, host: Host, recorders: Mapping[str, EventSeriesRecorder], parallel: int
+    ) -> None:
         """Create the writer. `recorders` maps each profile's scheduler name to its event recorder.
         `parallel` is the maximum number of concurrent bindings.
         """
@@ -162,20 +164,18 @@ class SchedulerWriter:
             work.on_failed(error)
         else:
             work.on_bound()
-            self._event(info, info, "Normal", "Scheduled", f"Successfully assigned {info.key} to {node_name}")
+            self._event(info, "Normal", "Scheduled", "Binding", f"Successfully assigned {info.key} to {node_name}")
 
     def report_waiting_for_devices(self, info: PodInfo, node_name: str) -> None:
         """Record an Event which says that the pod is waiting for the binding conditions of its devices on the
         node.
         """
         message = f"waiting for binding conditions for device on node {node_name}"
-        self._event(info, info, "Normal", "BindingConditionsPending", message)
+        self._event(info, "Normal", "BindingConditionsPending", "Scheduling", message)
 
-    def _event(self, placed: PodInfo, about: PodInfo, sort: str, reason: str, message: str) -> None:
-        """Record an Event on the pod `about`, using the event recorder of the scheduler profile that schedules the
-        pod `placed`.
-        """
-        self._recorders[placed.scheduler_name].event(_referable(about.pod), sort, reason, message)
+    def _event(self, info: PodInfo, event_type: str, reason: str, action: str, note: str) -> None:
+        """Record an Event on a pod, in the name of the profile that schedules it."""
+        self._recorders[info.scheduler_name].record(_referable(info.pod), event_type, reason, action, note)
 
     def report_unschedulable(
         self, info: PodInfo, message: str, reason: str = REASON_UNSCHEDULABLE, nominated: str | None = None
@@ -186,7 +186,7 @@ class SchedulerWriter:
         `nominated` is the new value for the pod's `status.nominatedNodeName`. An empty string clears the field, and
         None leaves it alone.
         """
-        self._event(info, info, "Warning", "FailedScheduling", message)
+        self._event(info, "Warning", "FailedScheduling", "Scheduling", message)
         wanted = conditions.new_condition(
             POD_SCHEDULED_CONDITION, "False", rfc3339(self._host.clock.now()), reason, message
         )
@@ -211,7 +211,7 @@ class SchedulerWriter:
     def preempt(self, work: Preemption, message: str) -> None:
         """Report a pod as unschedulable, set its nominated node, and queue the eviction of its victims."""
         info = work.preemptor
-        self._event(info, info, "Warning", "FailedScheduling", message)
+        self._event(info, "Warning", "FailedScheduling", "Scheduling", message)
         now = rfc3339(self._host.clock.now())
         wanted = conditions.new_condition(POD_SCHEDULED_CONDITION, "False", now, REASON_UNSCHEDULABLE, message)
         self._conditions[info.key] = (info, wanted, work.node_name)
@@ -297,7 +297,8 @@ class SchedulerWriter:
             log.info("cannot evict preemption victim", pod=victim.key, code=error.code, error=error.message)
             return error.code == 404
         text = f"Preempted by pod {preemptor.uid} on node {node_name}"
-        self._event(preemptor, victim, "Normal", "Preempted", text)
+        recorder = self._recorders[preemptor.scheduler_name]
+        recorder.record(_referable(victim.pod), "Normal", "Preempted", "Preempting", text, _referable(preemptor.pod))
         return True
 
 

@@ -15,8 +15,8 @@ from argosy import logs
 from argosy.base.well_known import POD_BRIDGE
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.entry import Runnable, build_client, run_together, run_until_signal
+from argosy.daemon.event_series import EventSeriesRecorder
 from argosy.daemon.flags import parse
-from argosy.events import EventRecorder
 from argosy.host import real_host
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.command import RECENT_WRITER_PIDS, CommandError
@@ -136,7 +136,7 @@ async def main(config: Config) -> None:
     logs.get("node_agent.proxy").info("starting", mode=config.proxy_mode, cni=config.cni)
     host, calls = real_host(), ApiCallMetrics(real_host().clock)
     async with build_client(config, "kube-proxy", calls) as client:
-        events = EventRecorder(client, host, "kube-proxy", node=config.node_name)
+        events = EventSeriesRecorder(client, host, "kube-proxy", node=config.node_name)
         node = {"apiVersion": "v1", "kind": "Node", "name": config.node_name, "uid": config.node_name}
         watch, guard = RulesetWatch(own_pids=RECENT_WRITER_PIDS), build_firewall_guard(config)
         watch.subscribe(guard.handle_rule_change)
@@ -154,7 +154,7 @@ async def main(config: Config) -> None:
             jobs += [proxy, *status.build_servers(config.healthz_bind_address, config.metrics_bind_address)]
             watch.subscribe(functools.partial(removed_rules.report_rule_loss, config.proxy_mode, proxy.rule_loss))
             problems.append(lambda: proxy.problems)
-            events.event(node, "Normal", "Starting", "Starting kube-proxy.")
+            events.record(node, "Normal", "Starting", "StartKubeProxy", "")
         if config.cni != "none":
             routes = PodRoutes(config.node_ips, always_tunnel=config.cni == "vxlan")
             warn = functools.partial(events.event, node, "Warning", "FailedToCreateRoute")

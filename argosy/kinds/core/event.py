@@ -6,7 +6,7 @@ from argosy.kinds import columns
 from argosy.kinds.kind import Column, DefaultGcPolicy, FieldGetter, Kind, ServedVersion
 from argosy.objects import durations, meta, names
 from argosy.objects.errors import FieldError, invalid_value, required
-from argosy.objects.times import parse_rfc3339, rfc3339_micro
+from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
 EVENTS_GROUP = "events.k8s.io"
@@ -38,23 +38,16 @@ def to_storage(obj: JsonObject) -> JsonObject:
     result["apiVersion"] = "v1"
     for field in ("reportingComponent", "reportingInstance"):
         result.setdefault(field, "")
-    if result.get("firstTimestamp") and _event_time(result) == parse_rfc3339(result["firstTimestamp"]):
-        result["eventTime"] = None
     return result
 
 
 def from_storage(obj: JsonObject) -> JsonObject:
-    """Convert an event from core/v1 to events.k8s.io/v1.
-
-    A missing eventTime is set to firstTimestamp, because clients of that API reject events without one.
-    """
+    """Convert an event from core/v1 to events.k8s.io/v1."""
     result = {_RENAMED_BACK.get(key, key): value for key, value in obj.items()}
     result["apiVersion"] = f"{EVENTS_GROUP}/v1"
     for field in ("reportingController", "reportingInstance"):
         if result.get(field) == "":
             del result[field]
-    if not obj.get("eventTime") and obj.get("firstTimestamp"):
-        result["eventTime"] = rfc3339_micro(parse_rfc3339(obj["firstTimestamp"]))
     return result
 
 

@@ -239,11 +239,6 @@
 - documented: also reports the addresses of the old type
   patterns:
   - ' EndpointSlice (?!dry-run|create)\w+/ 422\|422 only Argosy rejects endpoints\[\]\.addresses = [^<]*must be an IPv\d address <- (\{"|.*"path": "/)addressType"'
-- documented: an `eventTime` equal to `deprecatedFirstTimestamp`
-  patterns:
-  - ' Event \S+ 422\|422 only Argosy rejects eventTime = \S+ Required.* <- .*"eventTime": "([^".]+)\.0+\+.*"deprecatedFirstTimestamp": "\1'
-  - ' Event \S+ 422\|422 only Argosy rejects eventTime = [^<]*null: field is immutable <- .*deprecatedFirstTimestamp'
-  - ' Event \S+ 422\|422 only Argosy rejects involvedObject\.namespace = [^<]*does not match.* <- .*deprecatedFirstTimestamp'
 - documented: A PDB with an invalid spec also reports
   patterns:
   - ' PodDisruptionBudget (dry-run|create)/ 422\|422 only Argosy rejects metadata\.labels .* <- .*"unhealthyPodEvictionPolicy": "Other"'

@@ -196,7 +196,7 @@ async def test_profiles_share_nodes_and_emit_events_under_their_own_names(
         api.put("pods", pod(name, "3", schedulerName=name))
     await asyncio.sleep(1)
     events = [obj for (plural, _), obj in api.objects.items() if plural == "events"]
-    assert {(obj["source"]["component"], obj["reason"]) for obj in events} == {
+    assert {(obj["reportingController"], obj["reason"]) for obj in events} == {
         ("one", "Scheduled"),
         ("two", "FailedScheduling"),
     }

@@ -197,9 +197,7 @@ class FakeApi(BuiltinResources):
 
     def event_texts(self, reason: str) -> list[str]:
         return [
-            obj["message"]
-            for (plural, _), obj in self.objects.items()
-            if plural == "events" and obj["reason"] == reason
+            obj["note"] for (plural, _), obj in self.objects.items() if plural == "events" and obj["reason"] == reason
         ]
 
 

@@ -16,7 +16,7 @@ def test_core_and_events_api_share_one_object() -> None:
     new = version.from_storage(core)
     assert new["apiVersion"] == "events.k8s.io/v1"
     assert (new["note"], new["regarding"]["name"], new["deprecatedCount"]) == ("m", "p", 3)
-    assert new["eventTime"] == EARLIER_TIMESTAMP.replace("Z", ".000000Z")
+    assert new["eventTime"] is None
     assert version.to_storage(new) == core
     assert [column.name for column in kind.table_columns] == [
         "Last Seen", "Type", "Reason", "Object", "Subobject", "Source", "Message", "First Seen", "Count", "Name",
