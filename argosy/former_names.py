@@ -60,7 +60,7 @@ MOVED = {
     "argosy.control_plane.apiserver.types.managed_fields.known_sets": (
         "argosy.control_plane.apiserver.types.managed_fields.field_set_cache"
     ),
-    "argosy.control_plane.apiserver.types.patch.implied": "argosy.control_plane.apiserver.types.patch.empty_structs",
+    "argosy.control_plane.apiserver.types.patch.implied": "argosy.control_plane.apiserver.types.patch.json_patch",
     "argosy.control_plane.apiserver.types.patch.merge_patch": "argosy.objects.merge_patch",
     "argosy.control_plane.apiserver.types.schema.structural.shape": (
         "argosy.control_plane.apiserver.types.schema.structural.prune_and_default"

@@ -3,11 +3,14 @@
 A table lists one message after another in this notation:
 
     PodSpec
-      1 volumes []Volume; 4 terminationGracePeriodSeconds *int64; 7 nodeSelector map[string]string;
+      2 containers []Container!; 4 terminationGracePeriodSeconds *int64; 7 nodeSelector map[string]string;
 
 - A field is `NUMBER NAME TYPE`, with the type in Go syntax. Types of other packages are written `package.Type`.
 - `*` marks a Go pointer, whose zero value is kept. The zero value of a plain scalar means that the field is absent,
   because Go always encodes it.
+- `!` after the type marks a field without `omitempty`. If it is unset, JSON has its zero value, or null for a
+  pointer, list, map or bytes. Messages and special types that are not pointers need no mark, because Go never omits
+  them. `!NAME` holds only for the versions before the change of that name in `argosy/versions/table.py`.
 - The name `~` marks an inlined message: in JSON its fields belong to the enclosing message.
 - `=` before the names marks a union: in JSON the message is the value of the last of these fields that is set.
 - These types have a special JSON encoding: Quantity, Time, MicroTime, Duration, IntOrString, RawExtension, FieldsV1,
@@ -110,6 +113,15 @@ class ProtoField:
     """The qualified type name (`package.Type`) if `encoding` is MESSAGE, otherwise empty."""
     absent_when_empty: bool = False
     """True for a plain scalar, whose zero value means that the field is unset."""
+    is_always_written: bool = False
+    """True if JSON has the field even when it is unset. `empty_values` adds such fields."""
+    omitted_by: str = ""
+    """The name of the change in Kubernetes from which `is_always_written` no longer holds, if there is one."""
+
+    @property
+    def is_struct(self) -> bool:
+        """Whether Go holds the field's message by value, so that it exists even when it is unset."""
+        return self.encoding is FieldEncoding.MESSAGE and not (self.is_pointer or self.repeated or self.is_map)
 
 
 @dataclass(slots=True)
@@ -163,18 +175,6 @@ def supports_protobuf(api_version: str, kind: str) -> bool:
     return table is not None and kind in load_table(table)
 
 
-@dataclass(frozen=True, slots=True)
-class GoFields:
-    """The JSON names of a Go struct's non-pointer fields, grouped by how Go serializes them when unset."""
-
-    structs: frozenset[str] = frozenset()
-    """Nested structs, which are always present."""
-    zero_valued: frozenset[str] = frozenset()
-    """Scalars, lists and maps, whose zero value is indistinguishable from an absent field."""
-    timestamps: frozenset[str] = frozenset()
-    """Timestamps, which are null when unset."""
-
-
 _API_PREFIX = "io.k8s.api."
 _TABLE_BY_OTHER_PACKAGE = {
     "io.k8s.apimachinery.pkg.apis.meta.v1": META_TABLE,
@@ -184,8 +184,8 @@ _TABLE_BY_OTHER_PACKAGE = {
 """The tables for OpenAPI packages whose names do not start with `_API_PREFIX`."""
 
 
-def go_fields(definition: str) -> GoFields:
-    """Return the non-pointer fields of the Go struct behind an OpenAPI definition. An unknown definition has none."""
+def go_fields(definition: str) -> dict[str, ProtoField]:
+    """Return the fields of the Go struct behind an OpenAPI definition, by JSON name. An unknown one has none."""
     package_name, _, short = definition.rpartition(".")
     if package_name in _TABLE_BY_OTHER_PACKAGE:
         table = _TABLE_BY_OTHER_PACKAGE[package_name]
@@ -193,22 +193,10 @@ def go_fields(definition: str) -> GoFields:
         group, version, short = definition[len(_API_PREFIX) :].split(".")
         table = group if group in TABLE_BY_API_VERSION.values() and version == "v1" else f"{group}_{version}"
     else:
-        return GoFields()
+        return {}
     if table not in TABLE_BY_API_VERSION.values() or short not in load_table(table):
-        return GoFields()
-    structs: set[str] = set()
-    zeros: set[str] = set()
-    times: set[str] = set()
-    for item in json_fields(load_table(table)[short]):
-        if item.repeated or item.is_map:
-            zeros.add(item.name)
-        elif not item.is_pointer and item.encoding is FieldEncoding.MESSAGE:
-            structs.add(item.name)
-        elif not item.is_pointer and item.encoding in (FieldEncoding.TIME, FieldEncoding.MICRO_TIME):
-            times.add(item.name)
-        elif not item.is_pointer and item.encoding in _PLAIN:
-            zeros.add(item.name)
-    return GoFields(frozenset(structs), frozenset(zeros), frozenset(times))
+        return {}
+    return {item.name: item for item in json_fields(load_table(table)[short])}
 
 
 _PLAIN = frozenset(
@@ -226,7 +214,7 @@ def json_fields(message_type: Message) -> Iterator[ProtoField]:
 
 
 def _parse_field(name: str, declared: str, owner: str) -> ProtoField:
-    text = declared
+    text, mark, omitted_by = declared.partition("!")
     repeated = text.startswith("[]")
     is_map = text.startswith("map[string]")
     text = text.removeprefix("[]").removeprefix("map[string]")
@@ -236,5 +224,7 @@ def _parse_field(name: str, declared: str, owner: str) -> ProtoField:
     qualified = ""
     if form is FieldEncoding.MESSAGE:
         qualified = text if "." in text else f"{owner}.{text}"
-    plain = form in _PLAIN and not (pointer or repeated or is_map)
-    return ProtoField(name, form, pointer, repeated, is_map, qualified, plain)
+    by_value = not (pointer or repeated or is_map)
+    is_written = bool(mark) or (by_value and form not in _PLAIN and form is not FieldEncoding.STRINGS)
+    is_plain = by_value and form in _PLAIN
+    return ProtoField(name, form, pointer, repeated, is_map, qualified, is_plain, is_written, omitted_by)

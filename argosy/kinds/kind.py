@@ -36,8 +36,6 @@ PrepareDeleteHook = Callable[[JsonObject, str], None]
 """A hook that takes (object, current time) when deletion starts, and records in place the cleanup to do first."""
 GracePeriodHook = Callable[[JsonObject, int | None], int]
 """A hook that takes (object, requested grace period) and returns the effective grace period, in seconds."""
-BackfillHook = Callable[[JsonObject], bool]
-"""A hook that adds, in place, fields that earlier releases did not store. It returns whether any were missing."""
 FieldGetter = Callable[[JsonObject], str]
 ConvertHook = Callable[[JsonObject], JsonObject]
 
@@ -148,30 +146,6 @@ def never_blocks_deletion(_obj: JsonObject) -> bool:
     return False
 
 
-def no_backfill(_obj: JsonObject) -> bool:
-    """Return False, meaning that the object was not changed.
-
-    A Kind's `backfill` hook adds missing fields to objects that were stored in an older form. This is the hook for
-    kinds whose stored form has never changed.
-    """
-    return False
-
-
-def make_backfill_hook(field: str, empty: Callable[[], object], parent: str = "") -> BackfillHook:
-    """Return a `backfill` hook that sets a missing `field` to `empty()`, under the key `parent` or at the top
-    level.
-    """
-
-    def complete(obj: JsonObject) -> bool:
-        holder = obj.setdefault(parent, {}) if parent else obj
-        if field in holder:
-            return False
-        holder[field] = empty()
-        return True
-
-    return complete
-
-
 def no_update_changes(_new: JsonObject, _old: JsonObject) -> None:
     """Leave the updated object unchanged. Kinds that have no status to preserve use this as their hook for preparing
     updates.
@@ -224,7 +198,6 @@ class Kind:
     subresources: tuple[Subresource, ...] = ()
     other_versions: tuple[ServedVersion, ...] = ()
     """The other served versions, most preferred first."""
-    backfill: BackfillHook = no_backfill
     default: MutateHook = no_changes
     default_status: MutateHook | None = None
     """The part of `default` that changes the status, and nothing else.
@@ -260,6 +233,11 @@ class Kind:
     """The supported field selectors besides metadata.name and metadata.namespace."""
     has_generation: bool = False
     """Whether metadata.generation is incremented by changes outside metadata and status."""
+    empty_changes_generation: bool = False
+    """Whether every write of an empty list or map increments the generation, although it is stored as unset.
+
+    That is so if upstream's strategy compares with `reflect.DeepEqual` instead of `equality.Semantic.DeepEqual`.
+    """
     generation_metadata_field: str = ""
     """A metadata field whose changes also increment the generation, except in status updates.
 

@@ -47,14 +47,16 @@ def with_observed_generation(condition: JsonObject, obj: JsonObject) -> JsonObje
 def with_condition(conditions: Sequence[JsonObject], new: JsonObject) -> list[JsonObject]:
     """Return a new list in which `new` replaces the condition of the same type, or is appended.
 
-    The old lastTransitionTime is kept if the status is unchanged. The arguments are not modified.
+    The old lastTransitionTime is kept if the status is unchanged. So are null fields, such as the `lastProbeTime`
+    that the API server adds, so that an unchanged condition equals the stored one. The arguments are not modified.
     """
     result = list(conditions)
     for index, old in enumerate(result):
         if old.get("type") == new["type"]:
-            if old.get("status") == new["status"] and "lastTransitionTime" in old:
+            if old.get("status") == new["status"] and old.get("lastTransitionTime"):
                 new = {**new, "lastTransitionTime": old["lastTransitionTime"]}
-            result[index] = new
+            nulls = {key: None for key, value in old.items() if value is None}
+            result[index] = nulls | new if nulls else new
             return result
     result.append(new)
     return result

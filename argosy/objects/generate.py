@@ -6,6 +6,7 @@ import hashlib
 import json
 
 from argosy.host import Rng
+from argosy.objects.merge_patch import without_nulls
 from argosy.objects.names import MAX_SUBDOMAIN_LENGTH
 from argosy.objects.types import JsonObject
 
@@ -46,6 +47,6 @@ def template_hash(template: JsonObject, collision_count: int = 0) -> str:
     """Return the `pod-template-hash` (or controller revision hash) of a pod template.
 
     The value differs from upstream's, which hashes Go's in-memory representation. Hashes are only compared for
-    equality.
+    equality. Nulls are left out, so that the hash does not depend on the Kubernetes version.
     """
-    return hash_object(template, collision_count)
+    return hash_object(without_nulls(template), collision_count)

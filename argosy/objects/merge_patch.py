@@ -35,6 +35,23 @@ def apply_merge_patch(old: Any, patch: JsonObject) -> JsonObject:
     return new
 
 
+def without_nulls(value: Any) -> Any:
+    """Return a copy of a JSON value without the fields that are null."""
+    if isinstance(value, dict):
+        return {key: without_nulls(item) for key, item in value.items() if item is not None}
+    return [without_nulls(item) for item in value] if isinstance(value, list) else value
+
+
+def is_equal_ignoring_nulls(left: Any, right: Any) -> bool:
+    """Return whether two JSON values are equal if null fields count as missing, as the API server adds many."""
+    if left == right:
+        return True
+    if isinstance(left, dict) and isinstance(right, dict):
+        return all(is_equal_ignoring_nulls(left.get(key), right.get(key)) for key in left.keys() | right.keys())
+    is_same_length = isinstance(left, list) and isinstance(right, list) and len(left) == len(right)
+    return is_same_length and all(map(is_equal_ignoring_nulls, left, right))
+
+
 def is_json_equal(left: Any, right: Any) -> bool:
     """Return whether two JSON values are equal. Unlike in Python, True differs from 1, but 1 equals 1.0."""
     return left is right or (left == right and _have_same_booleans(left, right))

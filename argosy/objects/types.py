@@ -10,3 +10,6 @@ from typing import Any
 
 JsonObject = dict[str, Any]
 """A decoded JSON object. Values are `Any` because the API server checks the schema, not mypy."""
+
+FieldPath = tuple[str | int, ...]
+"""The keys and list indices that lead to a value inside an object."""

@@ -288,6 +288,8 @@ CHANGES: Final = {
     "InitContainerResizePolicyValidation": "1.36",
     "KindUsesKubeadmV1beta4": "1.36",
     "MemoryLimitDecrease": "1.34",
+    "OmitEmptySliceDevices": "1.35",
+    "OmitUnsetCreationTimestamp": "1.34",
     "PodResizeAdmission": "1.36",
     "PreferCloseDeprecation": "1.35",
     "StatefulSetTemplateValidation": "1.34",

@@ -56,7 +56,7 @@ def control_plane_endpoints(plane: Machine) -> dict[str, list[str]]:
     slices = cluster_of(plane).get("endpointslices", "-A")["items"]
     found = {item["metadata"]["labels"].get("kubernetes.io/service-name"): item["endpoints"] for item in slices}
     names = ("kubernetes", "kube-dns", "argosy-metrics")
-    return {name: sorted(endpoint["addresses"][0] for endpoint in found.get(name, ())) for name in names}
+    return {name: sorted(endpoint["addresses"][0] for endpoint in found.get(name) or ()) for name in names}
 
 
 def wait_for_endpoints(planes: Sequence[Machine]) -> None:

@@ -7,17 +7,16 @@ MESSAGES = """\
 ApplyConfiguration
   1 expression string
 AuditAnnotation
-  1 key string; 2 valueExpression string
+  1 key string!; 2 valueExpression string!
 ExpressionWarning
-  2 fieldRef string; 3 warning string
+  2 fieldRef string!; 3 warning string!
 JSONPatch
   1 expression string
 MatchCondition
-  1 name string; 2 expression string
+  1 name string!; 2 expression string!
 MatchResources
   1 namespaceSelector *meta.LabelSelector; 2 objectSelector *meta.LabelSelector;
-  3 resourceRules []NamedRuleWithOperations; 4 excludeResourceRules []NamedRuleWithOperations;
-  7 matchPolicy *string
+  3 resourceRules []NamedRuleWithOperations; 4 excludeResourceRules []NamedRuleWithOperations; 7 matchPolicy *string
 MutatingAdmissionPolicy
   1 metadata meta.ObjectMeta; 2 spec MutatingAdmissionPolicySpec
 MutatingAdmissionPolicyBinding
@@ -28,14 +27,14 @@ MutatingAdmissionPolicySpec
   1 paramKind *ParamKind; 2 matchConstraints *MatchResources; 3 variables []Variable; 4 mutations []Mutation;
   5 failurePolicy *string; 6 matchConditions []MatchCondition; 7 reinvocationPolicy string
 MutatingWebhook
-  1 name string; 2 clientConfig WebhookClientConfig; 3 rules []RuleWithOperations; 4 failurePolicy *string;
-  5 namespaceSelector *meta.LabelSelector; 6 sideEffects *string; 7 timeoutSeconds *int32;
-  8 admissionReviewVersions []string; 9 matchPolicy *string; 10 reinvocationPolicy *string;
+  1 name string!; 2 clientConfig WebhookClientConfig; 3 rules []RuleWithOperations; 4 failurePolicy *string;
+  5 namespaceSelector *meta.LabelSelector; 6 sideEffects *string!; 7 timeoutSeconds *int32;
+  8 admissionReviewVersions []string!; 9 matchPolicy *string; 10 reinvocationPolicy *string;
   11 objectSelector *meta.LabelSelector; 12 matchConditions []MatchCondition
 MutatingWebhookConfiguration
   1 metadata meta.ObjectMeta; 2 webhooks []MutatingWebhook
 Mutation
-  2 patchType string; 3 applyConfiguration *ApplyConfiguration; 4 jsonPatch *JSONPatch
+  2 patchType string!; 3 applyConfiguration *ApplyConfiguration; 4 jsonPatch *JSONPatch
 NamedRuleWithOperations
   1 resourceNames []string; 2 ~ RuleWithOperations
 ParamKind
@@ -47,7 +46,7 @@ Rule
 RuleWithOperations
   1 operations []string; 2 ~ Rule
 ServiceReference
-  1 namespace string; 2 name string; 3 path *string; 4 port *int32
+  1 namespace string!; 2 name string!; 3 path *string; 4 port *int32
 TypeChecking
   1 expressionWarnings []ExpressionWarning
 ValidatingAdmissionPolicy
@@ -62,16 +61,16 @@ ValidatingAdmissionPolicySpec
 ValidatingAdmissionPolicyStatus
   1 observedGeneration int64; 2 typeChecking *TypeChecking; 3 conditions []meta.Condition
 ValidatingWebhook
-  1 name string; 2 clientConfig WebhookClientConfig; 3 rules []RuleWithOperations; 4 failurePolicy *string;
-  5 namespaceSelector *meta.LabelSelector; 6 sideEffects *string; 7 timeoutSeconds *int32;
-  8 admissionReviewVersions []string; 9 matchPolicy *string; 10 objectSelector *meta.LabelSelector;
+  1 name string!; 2 clientConfig WebhookClientConfig; 3 rules []RuleWithOperations; 4 failurePolicy *string;
+  5 namespaceSelector *meta.LabelSelector; 6 sideEffects *string!; 7 timeoutSeconds *int32;
+  8 admissionReviewVersions []string!; 9 matchPolicy *string; 10 objectSelector *meta.LabelSelector;
   11 matchConditions []MatchCondition
 ValidatingWebhookConfiguration
   1 metadata meta.ObjectMeta; 2 webhooks []ValidatingWebhook
 Validation
-  1 expression string; 2 message string; 3 reason *string; 4 messageExpression string
+  1 expression string!; 2 message string; 3 reason *string; 4 messageExpression string
 Variable
-  1 name string; 2 expression string
+  1 name string!; 2 expression string!
 WebhookClientConfig
   1 service *ServiceReference; 2 caBundle bytes; 3 url *string
 """

@@ -9,11 +9,11 @@ APIGroupDiscovery
 APIGroupDiscoveryList
   1 metadata meta.ListMeta; 2 items []APIGroupDiscovery
 APIResourceDiscovery
-  1 resource string; 2 responseKind *meta.GroupVersionKind; 3 scope string; 4 singularResource string;
-  5 verbs []string; 6 shortNames []string; 7 categories []string; 8 subresources []APISubresourceDiscovery
+  1 resource string!; 2 responseKind *meta.GroupVersionKind; 3 scope string!; 4 singularResource string!;
+  5 verbs []string!; 6 shortNames []string; 7 categories []string; 8 subresources []APISubresourceDiscovery
 APISubresourceDiscovery
-  1 subresource string; 2 responseKind *meta.GroupVersionKind; 3 acceptedTypes []meta.GroupVersionKind;
-  4 verbs []string
+  1 subresource string!; 2 responseKind *meta.GroupVersionKind; 3 acceptedTypes []meta.GroupVersionKind;
+  4 verbs []string!
 APIVersionDiscovery
-  1 version string; 2 resources []APIResourceDiscovery; 3 freshness string
+  1 version string!; 2 resources []APIResourceDiscovery; 3 freshness string
 """

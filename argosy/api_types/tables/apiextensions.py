@@ -5,28 +5,28 @@
 
 MESSAGES = """\
 CustomResourceColumnDefinition
-  1 name string; 2 type string; 3 format string; 4 description string; 5 priority int32; 6 jsonPath string
+  1 name string!; 2 type string!; 3 format string; 4 description string; 5 priority int32; 6 jsonPath string!
 CustomResourceConversion
-  1 strategy string; 2 webhook *WebhookConversion
+  1 strategy string!; 2 webhook *WebhookConversion
 CustomResourceDefinition
   1 metadata meta.ObjectMeta; 2 spec CustomResourceDefinitionSpec; 3 status CustomResourceDefinitionStatus
 CustomResourceDefinitionCondition
-  1 type string; 2 status string; 3 lastTransitionTime Time; 4 reason string; 5 message string;
+  1 type string!; 2 status string!; 3 lastTransitionTime Time; 4 reason string; 5 message string;
   6 observedGeneration int64
 CustomResourceDefinitionNames
-  1 plural string; 2 singular string; 3 shortNames []string; 4 kind string; 5 listKind string; 6 categories []string
+  1 plural string!; 2 singular string; 3 shortNames []string; 4 kind string!; 5 listKind string; 6 categories []string
 CustomResourceDefinitionSpec
-  1 group string; 3 names CustomResourceDefinitionNames; 4 scope string; 7 versions []CustomResourceDefinitionVersion;
-  9 conversion *CustomResourceConversion; 10 preserveUnknownFields bool
+  1 group string!; 3 names CustomResourceDefinitionNames; 4 scope string!;
+  7 versions []CustomResourceDefinitionVersion!; 9 conversion *CustomResourceConversion; 10 preserveUnknownFields bool
 CustomResourceDefinitionStatus
-  1 conditions []CustomResourceDefinitionCondition; 2 acceptedNames CustomResourceDefinitionNames;
-  3 storedVersions []string; 4 observedGeneration int64
+  1 conditions []CustomResourceDefinitionCondition!; 2 acceptedNames CustomResourceDefinitionNames;
+  3 storedVersions []string!; 4 observedGeneration int64
 CustomResourceDefinitionVersion
-  1 name string; 2 served bool; 3 storage bool; 4 schema *CustomResourceValidation;
+  1 name string!; 2 served bool!; 3 storage bool!; 4 schema *CustomResourceValidation;
   5 subresources *CustomResourceSubresources; 6 additionalPrinterColumns []CustomResourceColumnDefinition;
   7 deprecated bool; 8 deprecationWarning *string; 9 selectableFields []SelectableField
 CustomResourceSubresourceScale
-  1 specReplicasPath string; 2 statusReplicasPath string; 3 labelSelectorPath *string
+  1 specReplicasPath string!; 2 statusReplicasPath string!; 3 labelSelectorPath *string
 CustomResourceSubresourceStatus
 CustomResourceSubresources
   1 status *CustomResourceSubresourceStatus; 2 scale *CustomResourceSubresourceScale
@@ -54,14 +54,14 @@ JSONSchemaPropsOrBool
 JSONSchemaPropsOrStringArray
   1 =schema *JSONSchemaProps; 2 =property []string
 SelectableField
-  1 jsonPath string
+  1 jsonPath string!
 ServiceReference
-  1 namespace string; 2 name string; 3 path *string; 4 port *int32
+  1 namespace string!; 2 name string!; 3 path *string; 4 port *int32
 ValidationRule
-  1 rule string; 2 message string; 3 messageExpression string; 4 reason *string; 5 fieldPath string;
+  1 rule string!; 2 message string; 3 messageExpression string; 4 reason *string; 5 fieldPath string;
   6 optionalOldSelf *bool
 WebhookClientConfig
   1 service *ServiceReference; 2 caBundle bytes; 3 url *string
 WebhookConversion
-  2 clientConfig *WebhookClientConfig; 3 conversionReviewVersions []string
+  2 clientConfig *WebhookClientConfig; 3 conversionReviewVersions []string!
 """

@@ -5,16 +5,16 @@
 
 MESSAGES = """\
 ControllerRevision
-  1 metadata meta.ObjectMeta; 2 data RawExtension; 3 revision int64
+  1 metadata meta.ObjectMeta; 2 data RawExtension; 3 revision int64!
 DaemonSet
   1 metadata meta.ObjectMeta; 2 spec DaemonSetSpec; 3 status DaemonSetStatus
 DaemonSetCondition
-  1 type string; 2 status string; 3 lastTransitionTime Time; 4 reason string; 5 message string
+  1 type string!; 2 status string!; 3 lastTransitionTime Time; 4 reason string; 5 message string
 DaemonSetSpec
-  1 selector *meta.LabelSelector; 2 template core.PodTemplateSpec; 3 updateStrategy DaemonSetUpdateStrategy;
+  1 selector *meta.LabelSelector!; 2 template core.PodTemplateSpec; 3 updateStrategy DaemonSetUpdateStrategy;
   4 minReadySeconds int32; 6 revisionHistoryLimit *int32
 DaemonSetStatus
-  1 currentNumberScheduled int32; 2 numberMisscheduled int32; 3 desiredNumberScheduled int32; 4 numberReady int32;
+  1 currentNumberScheduled int32!; 2 numberMisscheduled int32!; 3 desiredNumberScheduled int32!; 4 numberReady int32!;
   5 observedGeneration int64; 6 updatedNumberScheduled int32; 7 numberAvailable int32; 8 numberUnavailable int32;
   9 collisionCount *int32; 10 conditions []DaemonSetCondition
 DaemonSetUpdateStrategy
@@ -22,12 +22,11 @@ DaemonSetUpdateStrategy
 Deployment
   1 metadata meta.ObjectMeta; 2 spec DeploymentSpec; 3 status DeploymentStatus
 DeploymentCondition
-  1 type string; 2 status string; 4 reason string; 5 message string; 6 lastUpdateTime Time;
+  1 type string!; 2 status string!; 4 reason string; 5 message string; 6 lastUpdateTime Time;
   7 lastTransitionTime Time
 DeploymentSpec
-  1 replicas *int32; 2 selector *meta.LabelSelector; 3 template core.PodTemplateSpec;
-  4 strategy DeploymentStrategy; 5 minReadySeconds int32; 6 revisionHistoryLimit *int32; 7 paused bool;
-  9 progressDeadlineSeconds *int32
+  1 replicas *int32; 2 selector *meta.LabelSelector!; 3 template core.PodTemplateSpec; 4 strategy DeploymentStrategy;
+  5 minReadySeconds int32; 6 revisionHistoryLimit *int32; 7 paused bool; 9 progressDeadlineSeconds *int32
 DeploymentStatus
   1 observedGeneration int64; 2 replicas int32; 3 updatedReplicas int32; 4 availableReplicas int32;
   5 unavailableReplicas int32; 6 conditions []DeploymentCondition; 7 readyReplicas int32; 8 collisionCount *int32;
@@ -37,11 +36,11 @@ DeploymentStrategy
 ReplicaSet
   1 metadata meta.ObjectMeta; 2 spec ReplicaSetSpec; 3 status ReplicaSetStatus
 ReplicaSetCondition
-  1 type string; 2 status string; 3 lastTransitionTime Time; 4 reason string; 5 message string
+  1 type string!; 2 status string!; 3 lastTransitionTime Time; 4 reason string; 5 message string
 ReplicaSetSpec
-  1 replicas *int32; 2 selector *meta.LabelSelector; 3 template core.PodTemplateSpec; 4 minReadySeconds int32
+  1 replicas *int32; 2 selector *meta.LabelSelector!; 3 template core.PodTemplateSpec; 4 minReadySeconds int32
 ReplicaSetStatus
-  1 replicas int32; 2 fullyLabeledReplicas int32; 3 observedGeneration int64; 4 readyReplicas int32;
+  1 replicas int32!; 2 fullyLabeledReplicas int32; 3 observedGeneration int64; 4 readyReplicas int32;
   5 availableReplicas int32; 6 conditions []ReplicaSetCondition; 7 terminatingReplicas *int32
 RollingUpdateDaemonSet
   1 maxUnavailable *IntOrString; 2 maxSurge *IntOrString
@@ -52,21 +51,21 @@ RollingUpdateStatefulSetStrategy
 StatefulSet
   1 metadata meta.ObjectMeta; 2 spec StatefulSetSpec; 3 status StatefulSetStatus
 StatefulSetCondition
-  1 type string; 2 status string; 3 lastTransitionTime Time; 4 reason string; 5 message string
+  1 type string!; 2 status string!; 3 lastTransitionTime Time; 4 reason string; 5 message string
 StatefulSetOrdinals
-  1 start int32
+  1 start int32!
 StatefulSetPersistentVolumeClaimRetentionPolicy
   1 whenDeleted string; 2 whenScaled string
 StatefulSetSpec
-  1 replicas *int32; 2 selector *meta.LabelSelector; 3 template core.PodTemplateSpec;
-  4 volumeClaimTemplates []core.PersistentVolumeClaim; 5 serviceName string; 6 podManagementPolicy string;
+  1 replicas *int32; 2 selector *meta.LabelSelector!; 3 template core.PodTemplateSpec;
+  4 volumeClaimTemplates []core.PersistentVolumeClaim; 5 serviceName string!; 6 podManagementPolicy string;
   7 updateStrategy StatefulSetUpdateStrategy; 8 revisionHistoryLimit *int32; 9 minReadySeconds int32;
   10 persistentVolumeClaimRetentionPolicy *StatefulSetPersistentVolumeClaimRetentionPolicy;
   11 ordinals *StatefulSetOrdinals
 StatefulSetStatus
-  1 observedGeneration int64; 2 replicas int32; 3 readyReplicas int32; 4 currentReplicas int32;
+  1 observedGeneration int64; 2 replicas int32!; 3 readyReplicas int32; 4 currentReplicas int32;
   5 updatedReplicas int32; 6 currentRevision string; 7 updateRevision string; 9 collisionCount *int32;
-  10 conditions []StatefulSetCondition; 11 availableReplicas int32
+  10 conditions []StatefulSetCondition; 11 availableReplicas int32!
 StatefulSetUpdateStrategy
   1 type string; 2 rollingUpdate *RollingUpdateStatefulSetStrategy
 """

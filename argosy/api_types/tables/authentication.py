@@ -13,9 +13,9 @@ SelfSubjectReviewStatus
 TokenRequest
   1 metadata meta.ObjectMeta; 2 spec TokenRequestSpec; 3 status TokenRequestStatus
 TokenRequestSpec
-  1 audiences []string; 3 boundObjectRef *BoundObjectReference; 4 expirationSeconds *int64
+  1 audiences []string!; 3 boundObjectRef *BoundObjectReference!; 4 expirationSeconds *int64!
 TokenRequestStatus
-  1 token string; 2 expirationTimestamp Time
+  1 token string!; 2 expirationTimestamp Time
 TokenReview
   1 metadata meta.ObjectMeta; 2 spec TokenReviewSpec; 3 status TokenReviewStatus
 TokenReviewSpec

@@ -13,12 +13,12 @@ LocalSubjectAccessReview
 NonResourceAttributes
   1 path string; 2 verb string
 NonResourceRule
-  1 verbs []string; 2 nonResourceURLs []string
+  1 verbs []string!; 2 nonResourceURLs []string
 ResourceAttributes
   1 namespace string; 2 verb string; 3 group string; 4 version string; 5 resource string; 6 subresource string;
   7 name string; 8 fieldSelector *FieldSelectorAttributes; 9 labelSelector *LabelSelectorAttributes
 ResourceRule
-  1 verbs []string; 2 apiGroups []string; 3 resources []string; 4 resourceNames []string
+  1 verbs []string!; 2 apiGroups []string; 3 resources []string; 4 resourceNames []string
 SelfSubjectAccessReview
   1 metadata meta.ObjectMeta; 2 spec SelfSubjectAccessReviewSpec; 3 status SubjectAccessReviewStatus
 SelfSubjectAccessReviewSpec
@@ -33,8 +33,7 @@ SubjectAccessReviewSpec
   1 resourceAttributes *ResourceAttributes; 2 nonResourceAttributes *NonResourceAttributes; 3 user string;
   4 groups []string; 5 extra map[string]Strings; 6 uid string
 SubjectAccessReviewStatus
-  1 allowed bool; 2 reason string; 3 evaluationError string; 4 denied bool
+  1 allowed bool!; 2 reason string; 3 evaluationError string; 4 denied bool
 SubjectRulesReviewStatus
-  1 resourceRules []ResourceRule; 2 nonResourceRules []NonResourceRule; 3 incomplete bool;
-  4 evaluationError string
+  1 resourceRules []ResourceRule!; 2 nonResourceRules []NonResourceRule!; 3 incomplete bool!; 4 evaluationError string
 """

@@ -5,7 +5,7 @@
 
 MESSAGES = """\
 Endpoint
-  1 addresses []string; 2 conditions EndpointConditions; 3 hostname *string; 4 targetRef *core.ObjectReference;
+  1 addresses []string!; 2 conditions EndpointConditions; 3 hostname *string; 4 targetRef *core.ObjectReference;
   5 deprecatedTopology map[string]string; 6 nodeName *string; 7 zone *string; 8 hints *EndpointHints
 EndpointConditions
   1 ready *bool; 2 serving *bool; 3 terminating *bool
@@ -14,9 +14,9 @@ EndpointHints
 EndpointPort
   1 name *string; 2 protocol *string; 3 port *int32; 4 appProtocol *string
 EndpointSlice
-  1 metadata meta.ObjectMeta; 2 endpoints []Endpoint; 3 ports []EndpointPort; 4 addressType string
+  1 metadata meta.ObjectMeta; 2 endpoints []Endpoint!; 3 ports []EndpointPort!; 4 addressType string!
 ForNode
-  1 name string
+  1 name string!
 ForZone
-  1 name string
+  1 name string!
 """

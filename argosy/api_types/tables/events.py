@@ -10,5 +10,5 @@ Event
   9 related *core.ObjectReference; 10 note string; 11 type string; 12 deprecatedSource core.EventSource;
   13 deprecatedFirstTimestamp Time; 14 deprecatedLastTimestamp Time; 15 deprecatedCount int32
 EventSeries
-  1 count int32; 2 lastObservedTime MicroTime
+  1 count int32!; 2 lastObservedTime MicroTime
 """

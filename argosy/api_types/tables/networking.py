@@ -5,15 +5,15 @@
 
 MESSAGES = """\
 HTTPIngressPath
-  1 path string; 2 backend IngressBackend; 3 pathType *string
+  1 path string; 2 backend IngressBackend; 3 pathType *string!
 HTTPIngressRuleValue
-  1 paths []HTTPIngressPath
+  1 paths []HTTPIngressPath!
 IPAddress
   1 metadata meta.ObjectMeta; 2 spec IPAddressSpec
 IPAddressSpec
   1 parentRef *ParentReference
 IPBlock
-  1 cidr string; 2 except []string
+  1 cidr string!; 2 except []string
 Ingress
   1 metadata meta.ObjectMeta; 2 spec IngressSpec; 3 status IngressStatus
 IngressBackend
@@ -21,7 +21,7 @@ IngressBackend
 IngressClass
   1 metadata meta.ObjectMeta; 2 spec IngressClassSpec
 IngressClassParametersReference
-  1 apiGroup *string; 2 kind string; 3 name string; 4 scope *string; 5 namespace *string
+  1 apiGroup *string; 2 kind string!; 3 name string!; 4 scope *string!; 5 namespace *string
 IngressClassSpec
   1 controller string; 2 parameters *IngressClassParametersReference
 IngressLoadBalancerIngress
@@ -29,13 +29,13 @@ IngressLoadBalancerIngress
 IngressLoadBalancerStatus
   1 ingress []IngressLoadBalancerIngress
 IngressPortStatus
-  1 port int32; 2 protocol string; 3 error *string
+  1 port int32!; 2 protocol string!; 3 error *string
 IngressRule
   1 host string; 2 ~ IngressRuleValue
 IngressRuleValue
   1 http *HTTPIngressRuleValue
 IngressServiceBackend
-  1 name string; 2 port ServiceBackendPort
+  1 name string!; 2 port ServiceBackendPort
 IngressSpec
   1 defaultBackend *IngressBackend; 2 tls []IngressTLS; 3 rules []IngressRule; 4 ingressClassName *string
 IngressStatus

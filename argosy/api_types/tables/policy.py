@@ -12,6 +12,6 @@ PodDisruptionBudgetSpec
   1 minAvailable *IntOrString; 2 selector *meta.LabelSelector; 3 maxUnavailable *IntOrString;
   4 unhealthyPodEvictionPolicy *string
 PodDisruptionBudgetStatus
-  1 observedGeneration int64; 2 disruptedPods map[string]Time; 3 disruptionsAllowed int32; 4 currentHealthy int32;
-  5 desiredHealthy int32; 6 expectedPods int32; 7 conditions []meta.Condition
+  1 observedGeneration int64; 2 disruptedPods map[string]Time; 3 disruptionsAllowed int32!; 4 currentHealthy int32!;
+  5 desiredHealthy int32!; 6 expectedPods int32!; 7 conditions []meta.Condition
 """

@@ -5,6 +5,5 @@
 
 MESSAGES = """\
 PriorityClass
-  1 metadata meta.ObjectMeta; 2 value int32; 3 globalDefault bool; 4 description string;
-  5 preemptionPolicy *string
+  1 metadata meta.ObjectMeta; 2 value int32!; 3 globalDefault bool; 4 description string; 5 preemptionPolicy *string
 """

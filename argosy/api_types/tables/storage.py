@@ -14,28 +14,28 @@ CSIDriverSpec
 CSINode
   1 metadata meta.ObjectMeta; 2 spec CSINodeSpec
 CSINodeDriver
-  1 name string; 2 nodeID string; 3 topologyKeys []string; 4 allocatable *VolumeNodeResources
+  1 name string!; 2 nodeID string!; 3 topologyKeys []string!; 4 allocatable *VolumeNodeResources
 CSINodeSpec
-  1 drivers []CSINodeDriver
+  1 drivers []CSINodeDriver!
 CSIStorageCapacity
-  1 metadata meta.ObjectMeta; 2 nodeTopology *meta.LabelSelector; 3 storageClassName string; 4 capacity *Quantity;
+  1 metadata meta.ObjectMeta; 2 nodeTopology *meta.LabelSelector; 3 storageClassName string!; 4 capacity *Quantity;
   5 maximumVolumeSize *Quantity
 StorageClass
-  1 metadata meta.ObjectMeta; 2 provisioner string; 3 parameters map[string]string; 4 reclaimPolicy *string;
+  1 metadata meta.ObjectMeta; 2 provisioner string!; 3 parameters map[string]string; 4 reclaimPolicy *string;
   5 mountOptions []string; 6 allowVolumeExpansion *bool; 7 volumeBindingMode *string;
   8 allowedTopologies []core.TopologySelectorTerm
 TokenRequest
-  1 audience string; 2 expirationSeconds *int64
+  1 audience string!; 2 expirationSeconds *int64
 VolumeAttachment
   1 metadata meta.ObjectMeta; 2 spec VolumeAttachmentSpec; 3 status VolumeAttachmentStatus
 VolumeAttachmentSource
   1 persistentVolumeName *string; 2 inlineVolumeSpec *core.PersistentVolumeSpec
 VolumeAttachmentSpec
-  1 attacher string; 2 source VolumeAttachmentSource; 3 nodeName string
+  1 attacher string!; 2 source VolumeAttachmentSource; 3 nodeName string!
 VolumeAttachmentStatus
-  1 attached bool; 2 attachmentMetadata map[string]string; 3 attachError *VolumeError; 4 detachError *VolumeError
+  1 attached bool!; 2 attachmentMetadata map[string]string; 3 attachError *VolumeError; 4 detachError *VolumeError
 VolumeAttributesClass
-  1 metadata meta.ObjectMeta; 2 driverName string; 3 parameters map[string]string
+  1 metadata meta.ObjectMeta; 2 driverName string!; 3 parameters map[string]string
 VolumeError
   1 time Time; 2 message string; 3 errorCode *int32
 VolumeNodeResources

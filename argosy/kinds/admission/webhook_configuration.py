@@ -134,6 +134,7 @@ MUTATING_WEBHOOK_CONFIGURATION = Kind(
     default=default_mutating,
     validate=validate,
     has_generation=True,
+    empty_changes_generation=True,
     unconditional_update=False,
     columns=_COLUMNS,
 )
@@ -148,6 +149,7 @@ VALIDATING_WEBHOOK_CONFIGURATION = Kind(
     default=default_validating,
     validate=validate,
     has_generation=True,
+    empty_changes_generation=True,
     unconditional_update=False,
     columns=_COLUMNS,
 )

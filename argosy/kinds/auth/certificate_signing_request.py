@@ -18,6 +18,7 @@ from argosy.objects.errors import (
     repeated,
     required,
 )
+from argosy.objects.merge_patch import without_nulls
 from argosy.objects.types import JsonObject
 
 GROUP = "certificates.k8s.io"
@@ -190,7 +191,7 @@ def timestamped_conditions(new: JsonObject, old: JsonObject, now: str) -> list[J
         {
             "lastUpdateTime": now,
             "lastTransitionTime": transitions.get((item.get("type"), item.get("status"))) or now,
-            **item,
+            **without_nulls(item),
         }
         for item in columns.get_list(new, "status", "conditions")
     ]

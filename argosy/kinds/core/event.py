@@ -126,7 +126,7 @@ def validate_events_v1_update(new: JsonObject, old: JsonObject) -> list[FieldErr
     errors = _validate_series(new) if new.get("series") != old.get("series") else []
     errors += _validate_finalizers(new)
     for field in _IMMUTABLE_FIELDS:
-        if (new.get(field) or None) != (old.get(field) or None):
+        if new.get(field) != old.get(field):
             path = "reportingController" if field == "reportingComponent" else field
             errors.append(invalid_value(path, new.get(field), "field is immutable"))
     if _event_time(new) != _event_time(old):

@@ -12,7 +12,7 @@ from argosy.kinds.core.endpoints import (
     validate_app_protocol,
     validate_host_names,
 )
-from argosy.kinds.kind import AGE_COLUMN, Kind, make_backfill_hook
+from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.kinds.label_rules import validate_labels
 from argosy.objects import names
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, required, too_many
@@ -186,7 +186,6 @@ ENDPOINT_SLICE = Kind(
     plural="endpointslices",
     singular="endpointslice",
     namespaced=True,
-    backfill=make_backfill_hook("endpoints", list),
     default=default,
     validate=validate,
     warnings=get_warnings,

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ipaddress
 
 from argosy.kinds import columns, warnings
-from argosy.kinds.kind import AGE_COLUMN, Kind, make_backfill_hook
+from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.kinds.label_rules import validate_selector
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
@@ -133,12 +133,12 @@ NETWORK_POLICY = Kind(
     singular="networkpolicy",
     namespaced=True,
     short_names=("netpol",),
-    backfill=make_backfill_hook("podSelector", dict, "spec"),
     default=default,
     validate=validate,
     warnings=get_warnings,
     warn_on_every_update=True,
     has_generation=True,
+    empty_changes_generation=True,
     columns=(
         columns.computed_column(
             "Pod-Selector",

@@ -60,14 +60,6 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
     ]
 
 
-def backfill_condition_messages(obj: JsonObject) -> bool:
-    """Add an empty `message` to a stored PDB's conditions that lack one, and return whether any changed."""
-    lacking = [each for each in (obj.get("status") or {}).get("conditions") or () if "message" not in each]
-    for condition in lacking:
-        condition["message"] = ""
-    return bool(lacking)
-
-
 def _amount(field: str) -> Column:
     name = {"minAvailable": "Min Available", "maxUnavailable": "Max Unavailable"}[field]
     return columns.text_column(name, "spec", field, empty="N/A")
@@ -82,7 +74,6 @@ POD_DISRUPTION_BUDGET = Kind(
     namespaced=True,
     short_names=("pdb",),
     subresources=(status_subresource("policy", "v1", "PodDisruptionBudget"),),
-    backfill=backfill_condition_messages,
     validate=validate,
     validate_status_update=validate_status_update,
     name_is_path_segment=True,

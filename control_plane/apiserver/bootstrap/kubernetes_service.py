@@ -153,10 +153,8 @@ class EndpointReconciler:
             if entry is None:
                 await loopback.create_missing(self._parts.pipeline, [wanted])
                 continue
-            same = all(
-                entry.obj.get(key) == wanted[key] for key in ("subsets", "endpoints", "ports") if key in wanted
-            )
-            if not same:
+            keys = wanted.keys() & {"subsets", "endpoints", "ports"}
+            if any((entry.obj.get(key) or []) != wanted[key] for key in keys):
                 version_now = meta.resource_version(entry.obj)
                 wanted["metadata"]["resourceVersion"] = version_now
                 await loopback.update(self._parts.pipeline, wanted)

@@ -16,7 +16,7 @@ from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.state.storage.store import NO_ALLOCATIONS, Allocations
-from argosy.objects.types import JsonObject
+from argosy.objects.types import FieldPath, JsonObject
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.audit.record import AuditRecord
@@ -124,6 +124,8 @@ class ApiRequest:
     """The priority and fairness flow, set once the request has been matched to a FlowSchema."""
     allocations: Allocations = NO_ALLOCATIONS
     """The IPs and ports that the current attempt at a Service update acquires and releases."""
+    empty_fields: Sequence[FieldPath] = ()
+    """The lists and maps that the client wrote as empty. Decoding drops them, but a few upstream rules see them."""
 
     def __post_init__(self) -> None:
         self.size_bytes = max(self.size_bytes, len(self.body))

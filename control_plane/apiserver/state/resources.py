@@ -13,7 +13,7 @@ from typing import Final, Protocol
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import FieldGetter, ResourceCache
 from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
-from argosy.kinds.kind import Kind, ServedVersion, Subresource, no_backfill
+from argosy.kinds.kind import Kind, ServedVersion, Subresource
 from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
 from argosy.objects.types import JsonObject
 from argosy.versions import current as current_features
@@ -155,12 +155,7 @@ class ResourceRegistry:
             for name in INDEXED_FIELDS.get((kind.group, kind.plural), ())
             if name in kind.fields
         }
-        decode = (
-            CacheEntry.from_etcd_value
-            if kind.backfill is no_backfill
-            else CacheEntry.completing_decoder(kind.backfill)
-        )
-        cache = ResourceCache(etcd_key_prefix(kind), fields, decode)
+        cache = ResourceCache(etcd_key_prefix(kind), fields)
         stored = ServedResource(kind, kind.group, kind.version, None, cache)
         self._stored[kind.group, kind.plural] = stored
         if not current_features().serves(kind.group, kind.plural):

@@ -26,7 +26,7 @@ class HpaStatusBuilder:
     def set_condition(self, type_: str, status: bool, reason: str, message: str) -> None:
         """Add a condition to the HPA's status, replacing any existing one of the same type."""
         old = self._conditions.get(type_, {})
-        since = old.get("lastTransitionTime", self._now) if old.get("status") == str(status) else self._now
+        since = (old.get("status") == str(status) and old.get("lastTransitionTime")) or self._now
         self._conditions[type_] = conditions.new_condition(type_, status, since, reason, message)
 
     def build(self) -> JsonObject:
@@ -36,7 +36,7 @@ class HpaStatusBuilder:
         status: JsonObject = {
             "currentReplicas": self.current,
             "desiredReplicas": self.desired,
-            "currentMetrics": self._old.get("currentMetrics") if self.metrics is None else self.metrics,
+            "currentMetrics": self._old.get("currentMetrics") if self.metrics is None else self.metrics or None,
             "conditions": list(self._conditions.values()),
         }
         at = self._now if self.scaled else self._old.get("lastScaleTime")

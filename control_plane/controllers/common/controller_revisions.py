@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
+from argosy.api_types import empty_values
 from argosy.api_types.quantities import align_quantities
 from argosy.client import Resource
 from argosy.control_plane.controllers.common.equality import semantically_equal
@@ -94,10 +95,20 @@ def holds_current_template(owner: JsonObject, revision: JsonObject) -> bool:
 
 def _is_current(template: JsonObject, owner: JsonObject) -> bool:
     current = meta.spec(owner).get("template") or {}
+    if template == current:
+        return True
+    # A revision's data is opaque to the API server, so it lacks the unset fields that an upgrade added to the owner.
+    template, current = _completed(template), _completed(current)
     if owner.get("kind") == "DaemonSet":
         return semantically_equal(align_quantities(template, current, "core.PodTemplateSpec"), current)
     # Upstream compares a StatefulSet's serialized templates, in which 1024Mi equals 1Gi but 1073741824 does not.
     return semantically_equal(align_quantities(template, current, "core.PodTemplateSpec", key=str), current)
+
+
+def _completed(template: JsonObject) -> JsonObject:
+    copy = meta.copy_object(template)
+    empty_values.complete_part(copy, "core.PodTemplateSpec")
+    return copy
 
 
 def _matches_with_defaults(owner: JsonObject, revision: JsonObject) -> bool:

@@ -47,7 +47,7 @@ def with_condition(found: Sequence[JsonObject], new: JsonObject) -> list[JsonObj
         if current.get("status") == new["status"] and current.get("reason") == new.get("reason"):
             return list(found)
         if current.get("status") == new["status"]:
-            new = {**new, "lastTransitionTime": current.get("lastTransitionTime", new["lastTransitionTime"])}
+            new = {**new, "lastTransitionTime": current.get("lastTransitionTime") or new["lastTransitionTime"]}
     return [*conditions.without_condition(found, new["type"]), new]
 
 
@@ -151,7 +151,10 @@ def _replica_failure(sets: Sequence[JsonObject], new: JsonObject | None, now: fl
             failure = new_condition(
                 "ReplicaFailure", failed["status"], failed.get("reason", ""), failed.get("message", ""), now
             )
-            return {**failure, "lastTransitionTime": failed.get("lastTransitionTime", failure["lastTransitionTime"])}
+            return {
+                **failure,
+                "lastTransitionTime": failed.get("lastTransitionTime") or failure["lastTransitionTime"],
+            }
     return None
 
 

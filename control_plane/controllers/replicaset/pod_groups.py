@@ -70,6 +70,6 @@ def representative_pod(group: Collection[JsonObject]) -> JsonObject:
 
 def _group_key(pod: JsonObject, owner: JsonObject) -> Hashable:
     ready = conditions.get(pod, "Ready") or {}
-    since = ready.get("lastTransitionTime", "") if ready.get("status") == "True" else None
+    since = (ready.get("lastTransitionTime") or "") if ready.get("status") == "True" else None
     stage = pod_status.is_terminal(pod), meta.is_deleting(pod), since
     return meta.namespace(pod), owner.get("name"), *stage, *meta.labels(pod).items()

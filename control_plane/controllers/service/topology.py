@@ -243,7 +243,7 @@ def add_hints(
         counts[str(item["zone"])] -= 1
     before = len(steps.to_update) - len(outdated)
     changed = zip(outdated, steps.to_update[before:], strict=True)
-    steps.to_update[before:] = [new for old, new in changed if new["endpoints"] != old["endpoints"]]
+    steps.to_update[before:] = [new for old, new in changed if new["endpoints"] != list(_endpoints(old))]
     return counts
 
 

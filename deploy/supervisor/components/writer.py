@@ -16,6 +16,7 @@ from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.objects import STARTING, ProcessHealth
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import is_equal_ignoring_nulls
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
@@ -90,7 +91,9 @@ class ComponentWriter:
         pod = found or await self._client.pods.create(wanted)
         self._stored.add(name)
         status = objects.build_pod_status(pod, health, now)
-        return pod if status == meta.status(pod) else await self._client.pods.update_status({**pod, "status": status})
+        if is_equal_ignoring_nulls(status, meta.status(pod)):
+            return pod
+        return await self._client.pods.update_status({**pod, "status": status})
 
     def workload_resource(self, name: str) -> Resource:
         """Return the resource to which a component's workload belongs."""

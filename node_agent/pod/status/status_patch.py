@@ -6,7 +6,7 @@ The kubelet patches rather than updates, because the scheduler and readiness gat
 from __future__ import annotations
 
 from argosy.objects import meta
-from argosy.objects.merge_patch import create_merge_patch
+from argosy.objects.merge_patch import create_merge_patch, is_equal_ignoring_nulls
 from argosy.objects.types import JsonObject
 from argosy.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_PENDING
 
@@ -35,7 +35,7 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
         if field not in new:
             if field in old:
                 change[field] = None
-        elif old.get(field) != new[field]:
+        elif not is_equal_ignoring_nulls(old.get(field), new[field]):
             value = new[field]
             if isinstance(value, dict):
                 value = create_merge_patch(old.get(field) or {}, value)
@@ -44,7 +44,7 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
     ours = (*KUBELET_OWNED_CONDITIONS, *RESIZE_CONDITIONS)
     changed: list[JsonObject] = []
     for condition in new.get("conditions") or []:
-        if condition["type"] in ours and before.get(condition["type"]) != condition:
+        if condition["type"] in ours and not is_equal_ignoring_nulls(before.get(condition["type"]), condition):
             gone = {key: None for key in before.get(condition["type"], {}) if key not in condition}
             changed.append({**gone, **condition})
     present = {item["type"] for item in new.get("conditions") or []}

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from argosy.api_types import empty_values
 from argosy.deploy.spec import addon_objects
 from argosy.objects import meta
 from argosy.testing import Cluster
@@ -62,6 +63,12 @@ def content(obj: dict) -> dict:
     return {key: value for key, value in obj.items() if key not in ("metadata", "status")}
 
 
+def revisions(objects: dict) -> set[str]:
+    """Return the ReplicaSets and ControllerRevisions of users' workloads, given objects by list path."""
+    listed = (*objects["/apis/apps/v1/replicasets"], *objects["/apis/apps/v1/controllerrevisions"])
+    return {meta.key(obj) for obj in listed if meta.namespace(obj) != "kube-system"}
+
+
 def test_state_from_an_earlier_release_keeps_every_object(opened: tuple[Cluster, dict]) -> None:
     cluster, before = opened
     now = write.objects(cluster)
@@ -75,10 +82,13 @@ def test_state_from_an_earlier_release_keeps_every_object(opened: tuple[Cluster,
             name = f"{path} {obj['metadata']['name']}"
             assert obj["metadata"]["uid"] in there, name
             if is_written_by_kubectl(obj):
+                empty_values.complete(obj)  # Earlier releases did not return every unset field.
                 assert content(there[obj["metadata"]["uid"]]) == content(obj), name
     cluster.eventually(
         lambda: cluster.exec("diary-0", "cat", "/data/first", namespace="kept"), equals="written by the first start\n"
     )
+    cluster.kubectl("rollout", "status", "-n", "production", "deployment/api-server", "--timeout=90s")
+    assert revisions(write.objects(cluster)) == revisions(before), "the upgrade started a rollout"
     cluster.kubectl("rollout", "restart", "-n", "production", "deployment/api-server")
     cluster.kubectl("rollout", "status", "-n", "production", "deployment/api-server", "--timeout=90s")
     if "/apis/snapshot.storage.k8s.io/v1/volumesnapshots" in before:

@@ -35,31 +35,10 @@
   - 'VolumeAttachment \S+ 422\|422 only Argosy rejects spec\.(attacher|source\.persistentVolumeName) '
   - '^1\.33 CertificateSigningRequest \S+ 422\|422 only upstream rejects status\.conditions\[\]\.type = [^<]*mutually exclusive'
   - '^1\.34 ResourceClaim\w* \S+ 422\|422 only upstream rejects \S+\.exactly\.\S+ .* <- .*"firstAvailable"'
-- documented: An empty list or map is treated as an omitted one
+- documented: An empty list or map inside an atomic value
   patterns:
-  - ' Event json/ 422\|422 only upstream rejects related = [^<]*immutable <- \[\{"op": "remove", "path": "/related"\}'
-  - ' CSINode \S+ object \S+f:topologyKeys = .* <- .*"topologyKeys": \[\]'
-  - 'only upstream rejects \S*?(\w+) = \S+ Forbidden.* <- .*\1(", "value)?": (\[\]|\{\})'
-  - 'only upstream rejects \S*ephemeralContainers\[\]\.resources = .* <- .*"(claims|limits|requests)": (\[\]|\{\})'
-  - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
-  - '(WebhookConfiguration|NetworkPolicy) \S+ object \.metadata\.generation = .* <- .*(\[\]|matchLabels(", "value)?": \{\}|"caBundle": "")'
-  - 'CustomResourceDefinition \S+ 20[01]\|422 .*allowed at the root of the schema.* <- .*"(patternProperties|definitions|enum|x-kubernetes-list-map-keys)": (\{\}|\[\])'
-  - 'StatefulSet \S+ object \.metadata\.managedFields\S+f:volumeClaimTemplates = .* <- .*"annotations": \{\}'
-  - 'CSINode \S+ 200\|422 only upstream rejects spec\.drivers = .*immutable <- .*"allocatable": \{\}'
-  - 'Event \S+ (200|422)\|422 only upstream rejects related = [^<]*immutable <- \{"related": (null|\{\})'
-  - 'LimitRange \S+ object \.metadata\.managedFields\S+ = \{"f:spec": \{"f:limits".* <- .*"limits": \[\]'
-  - 'ResourceClaim\w* \S+ object \.metadata\.managedFields = "\(absent\)".* <- .*"devices": \{"requests": \[\]\}'
   - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
   - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
-  - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
-  - 'HorizontalPodAutoscaler replace/status object \S+f:currentMetrics = .* <- .*"matchLabels": \{\}'
-- documented: Some empty lists are returned as `[]`
-  patterns:
-  - 'object \S*\.(podFailurePolicy\.rules|status\.currentMetrics) = \[\] \| "\(absent\)"'
-  - ' CSINode \S+ object \.metadata\.managedFields = \{\} \| "\(absent\)"'
-  - ' (LimitRange|CSINode|EndpointSlice) \S+ object \.(spec\.limits|spec\.drivers|endpoints|ports) = \[\] \| "\(absent\)"'
-  - ' EndpointSlice \S+ object \S+f:endpoints = \{\} \| "\(absent\)" <- (?!.*"endpoints": \[\{)'
-  - '^1\.33 StatefulSet \S+ object \S+\.(nodeSelectorTerms|monitors) = \[\] \| "\(absent\)"'
 - documented: Fractions of a second are dropped before
   patterns:
   - ' Node replace/ object \.metadata\.managedFields[^<]*f:taints.* <- .*"timeAdded": "[^"]*05\.5\+01:00'
@@ -105,27 +84,11 @@
   - 'object \.metadata\.managedFields\S+f:projected\.f:sources = .* <- .*(clusterTrustBundle|podCertificate)'
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
   - 'ServiceCIDR replace/ object \S+peers/Update/status = .* \| "\(absent\)" <- .*"conditions"'
-- documented: for values that upstream serializes with a `null`
-  patterns:
-  - ' Job apply/ object \S+peers/Update\S+f:podFailurePolicy\S+ = \{\} \| "\(absent\)" <- .*"rules": \[\]'
-  - ' apply/\w* object \S+peers/Update\S*(f:dataSourceRef = "\(absent\)" \| \{"f:apiGroup": \{\}\}|f:requestMappings = "\(absent\)")'
-  - ' apply/\w* object \.metadata\.managedFields\.peers/Update\S* = .* \| "\(absent\)" <- .*"(conditions|resource|terminated|running|dataSource\w*|volumeClaimTemplates)": '
-  - '^1\.34 ResourceSlice json/ object \S+f:devices = "\(absent\)" .*"remove", "path": "/spec/devices"'
-  - ' Job \w+/status object \S+peers/Update/status\.f:status\.f:conditions = \{\} \| "\(absent\)"'
-  - ' CronJob apply/ object \S+peers/Update\S+f:podFailurePolicy\S+ = \{\} \| "\(absent\)" <- .*"rules": \[\]'
-- documented: 'there is no `creationTimestamp: null`'
-  patterns:
-  - '^1\.33 \S+ \S+ object \.metadata\.managedFields.*(f:creationTimestamp|emplate\.f:metadata(\.\.)? = )'
 - documented: a claim's `tolerations` and `distinctAttribute` are dropped
   patterns:
   - '^1\.34 ResourceClaim (apply|replace)/ object \S+f:constraints = "\(absent\)" .* <- .*"distinctAttribute"'
   - '^1\.34 ResourceClaim\w* \S+ (object|\S+ only upstream rejects) \S+(tolerations|distinctAttribute)'
   - '^1\.34 ResourceClaim\w* \S+ \S+ only \w+ rejects (spec|\S+constraints\[\]) = .*("[tT]olerations": ?\[|istinctAttribute": ?")'
-- documented: Some omitted required fields stay absent
-  patterns:
-  - 'object \S+\.(value|preference) = "\(absent\)" \| ("0"|\{\}) '
-  - '^1\.33 StatefulSet \S+ object \S+\.(port|metadata|resources|volumeClaimTemplate\.spec) = "\(absent\)"'
-  - '^1\.33 StatefulSet \S+ object \S+\.f:((httpGet|tcpSocket)\.(f:port|\.)|scaleIO\.f:secretRef|volumeClaimTemplate\.f:spec\.f:volumeMode) = "\(absent\)"'
 - documented: An update tolerates the errors that the stored object already has
   patterns:
   - 'Node (?!dry-run|create)\w+/ \S+ only upstream rejects metadata\.nodeSwapStatus'
@@ -144,17 +107,6 @@
 - documented: An ExternalName Service never has an `internalTrafficPolicy`
   patterns:
   - 'Service \w+/status object \.spec\.internalTrafficPolicy = "\(absent\)"'
-- documented: '`$schema` and a root `default` without `kind` are accepted'
-  patterns:
-  - 'CustomResourceDefinition .* only upstream rejects \S+ = .*OpenAPIV3Schema .schema. is not supported'
-  - 'CustomResourceDefinition .* only upstream rejects \S+openAPIV3Schema\.default\.(apiVersion|kind) '
-- documented: Stray values in `items` and `subresources.status` are kept
-  patterns:
-  - ' CustomResourceDefinition apply/ object \.metadata\.(generation|managedFields\S+f:versions) = .* <- .*"items": true'
-  - 'CustomResourceDefinition \S+ object \S+(\.items|subresources\.status\.\w+) = .* \| "\(absent\)"'
-- documented: A patch with an undecodable schema gets 400
-  patterns:
-  - 'CustomResourceDefinition \S+ 400\|422 = CustomResourceDefinition cannot be handled'
 - documented: '`fieldRef` is parsed more strictly'
   patterns:
   - 'ValidatingAdmissionPolicy \w+/status \S+ only Argosy rejects \S+fieldRef '
@@ -179,17 +131,6 @@
   patterns:
   - '(FlowSchema|PriorityLevelConfiguration) \S+ object \.metadata\.managedFields = .* \| "\(absent\)" <- .*conditions'
   - 'FlowSchema (?!dry-run|create)\w+/ object \S+peers/Update/\.f:spec = \{.* \| "\(absent\)" <- \{"metadata"'
-- documented: omits a `divisor`
-  patterns:
-  - ' (?!dry-run|create)\w+/ object \.metadata\.managedFields\S+f:(downwardAPI(\.f:items)?|projected(\.f:sources)?) = .* <- .*"resourceFieldRef": \{(?![^}]*divisor)'
-- documented: A map that an apply empties stays
-  patterns:
-  - '^1\.3[34] \w+ apply/ \S+ only Argosy rejects \S+\.valueFrom = [^<]*must specify one of.* <- (?!.*"valueFrom")'
-  - '^1\.3[34] \w+ apply/ object \S+\.affinity\.\w+ = \{\} \| "\(absent\)" <- (?!.*"affinity")'
-  - '^1\.3[34] \w+ replace/ object \S+f:affinity = "\(absent\)" \| \{"f:\w+ffinity": \{\}\} <- (?!.*"affinity")'
-  - '^1\.3[34] Job apply/status object \.status\.uncountedTerminatedPods = \{\} \| "\(absent\)"'
-  - '^1\.3[34] \w+ apply/ object \S+\.lifecycle = \{\} \| "\(absent\)" <- (?!.*"lifecycle")'
-  - '^1\.3[34] VolumeAttachment apply/status object \.status\.(at|de)tachError = \{\} \| "\(absent\)"'
 - documented: Every map of quantities is rounded up
   patterns:
   - 'Pod \w+/status object \.metadata\.managedFields[^<]*ontainerStatuses.* <- .*"0\.0001"'
@@ -249,9 +190,6 @@
 - documented: A TokenReview returns a submitted `uid` and similar metadata
   patterns:
   - ' TokenReview \S+ object \.metadata\.(uid|selfLink|deletionGracePeriodSeconds) = [^<]* \| "\(absent\)"'
-- documented: '`items: []` is rejected'
-  patterns:
-  - ' CustomResourceDefinition \S+ 422\|20[01] only Argosy rejects \S+\.items = [^<]*not an array <- .*"items": \[\]'
 - documented: An apply to a CSR's status removes the fields
   patterns:
   - ' CertificateSigningRequest apply/status object \.status\.conditions\[\]\.message = "\(absent\)"'

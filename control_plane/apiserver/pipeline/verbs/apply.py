@@ -96,7 +96,7 @@ def merge_apply_configuration(
 
     `live` is None if the object does not exist yet. Raises ApiError if the result does not fit the schema.
     """
-    new = managed_fields.server_side_apply(
+    new, result = managed_fields.server_side_apply(
         live,
         applied,
         compiled,
@@ -106,7 +106,7 @@ def merge_apply_configuration(
         now_s=context.host.clock.now(),
         preserved_metadata=request.resource.kind.status_readonly_metadata,
     )
-    result = compiled.check(new)
+    request.empty_fields = result.empty_fields
     if result.embedded_errors:  # Upstream does not decode them for an apply, so its validation finds these.
         raise errors.invalid(compiled.group, compiled.kind, request.name, result.embedded_errors)
     if result.errors:

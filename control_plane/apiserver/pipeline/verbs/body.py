@@ -107,7 +107,8 @@ def _read(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) 
     ensure_expected_kind(obj, expected)
     if request.audit_record is not None:
         request.audit_record.set_request_object(obj)
-    unknown = compiled.check_or_raise(obj)
+    result = compiled.check_or_raise(obj)
+    unknown, request.empty_fields = result.unknown_fields, result.empty_fields
     # Protobuf ignores unknown fields, which a client sends if it is newer than the emulated version.
     if (unknown or decoded.duplicates) and parse_media_type(request.content_type) != PROTOBUF_MEDIA_TYPE:
         report_field_problems(

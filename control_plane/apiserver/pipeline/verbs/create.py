@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
+from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.allocate.services import is_service_request
 from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers, pod_validation_cache
@@ -23,6 +24,7 @@ from argosy.control_plane.apiserver.state.storage.store import AllocationConflic
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
 from argosy.kinds.chaos.api_fault import API_FAULT
+from argosy.kinds.empty_fields import validate_empty_fields
 from argosy.kinds.gated_fields import drop_disabled_fields
 from argosy.kinds.pod.pod import POD
 from argosy.objects import errors, meta
@@ -121,6 +123,7 @@ async def _attempt(
         if attempt:  # Admission does not run again, because it would charge quotas twice.
             obj["spec"] = meta.copy(wanted)
             claims = context.allocator.plan_create(request, obj)
+        empty_values.complete(obj)
         encoding = await encode_for_storage(served, obj)
         cache_key = served.cache_key(request.namespace, meta.name(obj))
         key = served.cache.prefix + cache_key
@@ -154,6 +157,7 @@ def _prepare(context: HandlerContext, request: ApiRequest, obj: JsonObject, reco
     if repeated:
         request.warn(repeated)
     kind.default(obj)
+    empty_values.complete(obj, keep_empty_lists=True)
     if record_managed_fields:
         field_managers.update_managed_fields(request, obj, None, context.schemas, context.host.clock.now())
 
@@ -168,6 +172,8 @@ def _complete(request: ApiRequest, obj: JsonObject) -> list[FieldError]:
         drop_disabled_fields(kind.kind, obj)
     kind.prepare_create(obj)
     failures = metadata.validate(obj, kind)
+    if request.empty_fields and not kind.custom:
+        failures += validate_empty_fields(request.empty_fields)
     likeness = (
         pod_validation_cache.validation_cache_key(obj)
         if kind is POD and request.size_bytes <= pod_validation_cache.MAX_CACHED_POD_BYTES

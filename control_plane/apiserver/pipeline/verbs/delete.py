@@ -11,6 +11,7 @@ from typing import Final
 
 import orjson
 
+from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import reads
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
@@ -237,6 +238,7 @@ async def _remove(
 async def _write_mark(
     context: HandlerContext, served: ServedResource, new: JsonObject, old: CacheEntry, options: DeleteOptions
 ) -> CacheEntry:
+    empty_values.complete(new)
     encoding = EncodedObject(new, new, codec.encode(new))
     if options.dry_run:
         return entry_after_write(served, old.key, old.revision, encoding)

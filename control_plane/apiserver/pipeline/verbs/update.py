@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
+from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
@@ -35,6 +36,7 @@ from argosy.control_plane.apiserver.state.storage.store import (
 )
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
+from argosy.kinds.empty_fields import validate_empty_fields
 from argosy.kinds.gated_fields import drop_disabled_fields
 from argosy.kinds.kind import Kind
 from argosy.kinds.pod.pod import POD
@@ -200,6 +202,7 @@ def _prepare(
     if repeated:
         request.warn(repeated)
     (kind.default_status if request.subresource == "status" and kind.default_status else kind.default)(new)
+    empty_values.complete(new, keep_empty_lists=True)
     if record_managed_fields:
         now_s = context.host.clock.now()
         field_managers.update_managed_fields(
@@ -237,17 +240,21 @@ def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[Fie
     This runs after mutating admission. The hook is skipped for subresources.
     """
     kind = request.resource.kind
+    if request.empty_fields:
+        empty_values.complete(new)  # Comparisons with the old object must not tell an empty list from null.
     if not kind.custom:
         drop_disabled_fields(kind.kind, new, old)
     if not request.subresource:
         kind.prepare_update(new, old)
-    metadata.bump_generation(new, old, kind, request.subresource)
+    metadata.bump_generation(new, old, kind, request.subresource, request.empty_fields)
     failures = metadata.validate(new, kind, is_create=False) + metadata.validate_update(new, old)
     if request.subresource == "status":
         failures += kind.validate_status_update(new, old)
     else:
         if not kind.custom:  # A custom kind's rules need the old object, so they all run in validate_update.
             failures += _new_failures(kind, new, old)
+            if request.empty_fields and request.subresource in ("", "ephemeralcontainers"):
+                failures += validate_empty_fields(request.empty_fields)
         if request.subresource not in SELF_VALIDATING_SUBRESOURCES:
             failures += kind.validate_update(new, old)
         elif request.subresource in kind.validate_subresources:
@@ -339,6 +346,7 @@ async def _store(context: HandlerContext, request: ApiRequest, new: JsonObject, 
     served = request.resource
     key = served.cache.prefix + old.key
     claims = request.allocations
+    empty_values.complete(new)
     same = (
         metadata.is_noop_update(new, (await entry_in_working_version(served, old)).obj)
         and not claims.acquire

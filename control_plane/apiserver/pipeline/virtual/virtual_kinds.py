@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping
 
 import orjson
 
+from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
@@ -45,4 +46,5 @@ class VirtualResourceDispatcher:
             raise errors.status_error(501, "NotImplemented", f"{kind.plural} cannot be created")
         sent = await body.decode_request_body(request, self._schemas, body.expected_kind(request.resource))
         response = await handler(request, sent)
+        empty_values.complete(response, keep_empty_lists=True)
         return ObjectResult(response, orjson.dumps(response), 201)

@@ -6,13 +6,12 @@ use and cached.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import orjson
 
+from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.types.protobuf import encode_raw, unwrap_list_item, wrap_list_item
-from argosy.kinds.kind import BackfillHook, ServedVersion
+from argosy.kinds.kind import ServedVersion
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -37,17 +36,9 @@ class CacheEntry:
     def from_etcd_value(key: str, value: bytes, revision: int) -> CacheEntry:
         """Decode an entry from its value in etcd. Raises ValueError if the value is not a valid object."""
         raw = codec.insert_resource_version(value, revision)
-        return CacheEntry(key, revision, orjson.loads(raw), raw)
-
-    @staticmethod
-    def completing_decoder(complete: BackfillHook) -> Callable[[str, bytes, int], CacheEntry]:
-        """Return a decoder for etcd values that calls `complete` to fill in fields that earlier releases omitted."""
-
-        def decode(key: str, value: bytes, revision: int) -> CacheEntry:
-            entry = CacheEntry.from_etcd_value(key, value, revision)
-            return CacheEntry(key, revision, entry.obj, orjson.dumps(entry.obj)) if complete(entry.obj) else entry
-
-        return decode
+        obj = orjson.loads(raw)
+        # Earlier releases did not store every unset field.
+        return CacheEntry(key, revision, obj, orjson.dumps(obj) if empty_values.complete(obj) else raw)
 
     def with_revision(self, revision: int) -> CacheEntry:
         """Return a copy with another resourceVersion, to serve as the final state of a deleted object."""
@@ -71,6 +62,7 @@ class CacheEntry:
         if found is None:
             converted = version.from_storage(meta.copy_object(self.obj))
             converted = {**converted, "apiVersion": api_version}
+            empty_values.complete(converted)
             found = self._forms[api_version] = (converted, orjson.dumps(converted))
         return found
 

@@ -47,10 +47,11 @@ from argosy.control_plane.apiserver.types.managed_fields.merge import (
 )
 from argosy.control_plane.apiserver.types.managed_fields.walk import ListKeyError, compare_objects, to_field_set
 from argosy.control_plane.apiserver.types.patch.errors import to_converter_message
-from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
+from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema
 from argosy.objects import errors as status
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import is_equal_ignoring_nulls
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
@@ -140,8 +141,11 @@ class ServerSideApply:
         self._strip = strip
         self._preserved_metadata = preserved_metadata
 
-    def run(self, force: bool) -> JsonObject:
-        """Perform the apply and return the resulting object. `force` takes conflicting fields from their owners."""
+    def run(self, force: bool) -> tuple[JsonObject, CheckResult]:
+        """Perform the apply, and return the resulting object with the result of checking it against the schema.
+
+        `force` takes conflicting fields from their owners.
+        """
         try:
             return self._run(force)
         except ListKeyError:
@@ -152,7 +156,7 @@ class ServerSideApply:
             )
             raise status.status_error(500, "", text + found) from None
 
-    def _run(self, force: bool) -> JsonObject:
+    def _run(self, force: bool) -> tuple[JsonObject, CheckResult]:
         managed = self._managers()
         validate_apply_config(self._applied, self._compiled)
         previous = managed.owners.get(self._owner)
@@ -171,9 +175,8 @@ class ServerSideApply:
             managed.owners[manager] = OwnedFields(difference(owned.fields, lost), owned.api_version, owned.time)
         owned = managed.owners[self._owner]
         managed.owners[self._owner] = OwnedFields(self._strip(owned.fields), owned.api_version, owned.time)
-        # Normalize, so that no-ops are detected. Errors are ignored here, since the caller checks again.
-        self._compiled.check(merged)
-        return self._finish(merged, managed)
+        checked = self._compiled.check(merged)  # This also normalizes, so that a no-op is detected.
+        return self._finish(merged, managed), checked
 
     def _managers(self) -> ManagedFields:
         """Return the live object's decoded managedFields.
@@ -292,7 +295,8 @@ class ServerSideApply:
             metadata["annotations"] = {**meta.annotations(merged), LAST_APPLIED_ANNOTATION: self._last_applied()}
         entries = encode_managed_fields(managed)
         before = meta.metadata(self._given).get("managedFields") or []
-        if _without_managed_fields(merged) == self._live and are_equal_ignoring_times(entries, before):
+        is_same = is_equal_ignoring_nulls(_without_managed_fields(merged), self._live)
+        if is_same and are_equal_ignoring_times(entries, before):
             entries = before
         if entries:
             metadata["managedFields"] = entries

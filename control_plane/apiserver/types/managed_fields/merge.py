@@ -47,7 +47,7 @@ def _merge_maps(live: dict[str, Any], applied: dict[str, Any], owner: SchemaType
 
 
 def _merge(live: Any, applied: Any, value_type: SchemaType, leaf: bool) -> Any:
-    if applied is None and not leaf and isinstance(live, dict | list):
+    if applied is None and not leaf and live and isinstance(live, dict | list):
         return meta.copy(live)  # Applying null claims the field but removes nothing from it.
     if leaf or type(live) is not type(applied) or is_untyped_list(applied, value_type):
         return meta.copy(applied)
@@ -123,7 +123,7 @@ def _merge_lists(live: list[Any], applied: list[Any], list_type: SchemaType) -> 
 def remove_fields(value: dict[str, Any], fields: FieldSetNode, root: SchemaType) -> dict[str, Any]:
     """Return the object `value` without the fields in the field set `fields`. `root` is the object's schema type.
 
-    A list or map that becomes empty is kept. The result shares its unchanged parts with `value`.
+    A list or map that becomes empty becomes null. The result shares its unchanged parts with `value`.
     """
     return _remove_from_map(value, fields, root) or {}
 
@@ -164,8 +164,7 @@ def _remove_from_map(value: dict[str, Any], fields: FieldSetNode, owner: SchemaT
             result[key] = item
         elif not is_member(node):
             value_type, leaf = child_type(owner, key)
-            left = _remove(item, node, value_type, leaf)
-            result[key] = type(item)() if left is None else left
+            result[key] = _remove(item, node, value_type, leaf)
     return result or None
 
 

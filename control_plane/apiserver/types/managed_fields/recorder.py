@@ -31,7 +31,7 @@ from argosy.control_plane.apiserver.types.managed_fields.field_set import (
 )
 from argosy.control_plane.apiserver.types.managed_fields.field_set_cache import cached_field_set, with_strings_blanked
 from argosy.control_plane.apiserver.types.managed_fields.walk import FieldChanges, ListKeyError, compare_objects
-from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
+from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -189,11 +189,11 @@ def server_side_apply(
     subresource: str = "",
     now_s: float,
     preserved_metadata: tuple[str, ...] = (),
-) -> JsonObject:
-    """Return the result of a server-side apply to `live`, including managedFields.
+) -> tuple[JsonObject, CheckResult]:
+    """Return the result of a server-side apply to `live`, including managedFields, and what its schema check found.
 
     `live` is None or empty for a create. `preserved_metadata` lists the metadata keys that a status write leaves
-    unchanged. The result shares nothing mutable with the arguments, and still has to be checked and defaulted. If it
+    unchanged. The result shares nothing mutable with the arguments, and still has to be defaulted. If it
     equals `live`, managedFields keep their timestamps, so that nothing is written.
 
     Raises ApiError 400 if the configuration has the wrong kind or sets managedFields, 409 with one cause per conflict

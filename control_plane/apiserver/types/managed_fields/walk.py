@@ -183,7 +183,10 @@ def _compare_maps(
             if key not in old:
                 added["f:" + key] = LEAF_NODE
             elif before is not None:
-                modified["f:" + key] = LEAF_NODE  # An explicit null counts as a value.
+                value_type, leaf = child_type(owner, key)
+                is_emptied = before and not leaf and isinstance(before, dict | list) and not value_type.untyped
+                empty = type(before)() if is_emptied else None  # Otherwise the null counts as a value.
+                _compare(before, empty, value_type, leaf or not is_emptied, "f:" + key, added, modified, removed)
         elif before is None:
             value_type, leaf = child_type(owner, key)
             if not leaf and value and (key in old or key in owner.null_when_unset) and isinstance(value, list):

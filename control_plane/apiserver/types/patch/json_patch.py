@@ -13,9 +13,7 @@ from typing import Any
 import jsonpatch
 import orjson
 
-from argosy.control_plane.apiserver.types.patch import empty_structs
 from argosy.control_plane.apiserver.types.patch.errors import malformed_patch_error, rejected_patch_error
-from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, SchemaType
 from argosy.objects import errors as status
 from argosy.objects import meta
 from argosy.objects.merge_patch import is_json_equal
@@ -70,11 +68,9 @@ def unknown_field_messages(operations: Operations) -> list[str]:
     ]
 
 
-def apply(obj: JsonObject, operations: Operations, root_type: SchemaType = ANY_TYPE) -> JsonObject:
-    """Return a patched copy of `obj`, whose type is `root_type`. Raises ApiError 422 if an operation does not
-    apply.
-    """
-    result: Any = empty_structs.add_empty_structs(obj, root_type)
+def apply(obj: JsonObject, operations: Operations) -> JsonObject:
+    """Return a patched copy of `obj`. Raises ApiError 422 if an operation does not apply."""
+    result: Any = meta.copy_object(obj)
     copied_bytes = 0
     for operation in operations:
         name = operation["op"]
@@ -97,8 +93,7 @@ def apply(obj: JsonObject, operations: Operations, root_type: SchemaType = ANY_T
             raise rejected_patch_error(_failure_message(result, operation)) from None
     if not isinstance(result, dict):
         raise rejected_patch_error("the patched document is not an object")
-    patched: JsonObject = empty_structs.drop_empty_structs(result)
-    return patched
+    return result
 
 
 def _resolve_negative_indices(obj: Any, operation: JsonObject) -> JsonObject:
@@ -180,9 +175,7 @@ def _is_absent_member(obj: Any, path: str) -> bool:
 def _test(obj: Any, operation: JsonObject) -> None:
     path = operation["path"]
     actual = None if _is_absent_member(obj, path) else jsonpatch.JsonPointer(path).resolve(obj)
-    if not is_json_equal(actual, operation["value"]) and not is_json_equal(
-        empty_structs.drop_empty_structs(actual), operation["value"]
-    ):
+    if not is_json_equal(actual, operation["value"]):
         raise jsonpatch.JsonPatchTestFailed(f"testing value {operation['path']} failed: test failed")
 
 

@@ -74,7 +74,7 @@ def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Pat
     if media == JSON_PATCH:
         operations = json_patch.parse(document)
         return Patch(
-            lambda obj: meta.copy_object(json_patch.apply(obj, operations, compiled.type)),
+            lambda obj: meta.copy_object(json_patch.apply(obj, operations)),
             strict_errors=json_patch.unknown_field_messages(operations),
         )
     if not isinstance(document, dict):

@@ -13,6 +13,7 @@ from argosy.control_plane.apiserver.types.patch.errors import format_go_value, m
 from argosy.control_plane.apiserver.types.patch.list_order import element_key, order_merged_list
 from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, SchemaType, StructField, TypeKind
 from argosy.objects import meta
+from argosy.objects.merge_patch import without_nulls
 from argosy.objects.types import JsonObject
 
 PATCH_DIRECTIVE = "$patch"
@@ -91,7 +92,7 @@ def _set_new_field(original: JsonObject, key: str, change: Any) -> None:
     if _is_plain(change):
         original[key] = change
         return
-    kept, value = _without_directives(_without_nulls(change))
+    kept, value = _without_directives(without_nulls(change))
     if kept:
         original[key] = value
     else:
@@ -106,14 +107,6 @@ def _is_plain(value: Any) -> bool:
                 return False
         return True
     return all(map(_is_plain, value)) if isinstance(value, list) else value is not None
-
-
-def _without_nulls(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {key: _without_nulls(item) for key, item in value.items() if item is not None}
-    if isinstance(value, list):
-        return [_without_nulls(item) for item in value]
-    return value
 
 
 def _without_directives(value: Any) -> tuple[bool, Any]:
@@ -319,4 +312,4 @@ def _merge_elements(original: JsonList, patch: JsonList, field: StructField) -> 
             original[index] = _merge_map(original[index], item, schema)
         else:
             where[key] = len(original)
-            original.append(item if _is_plain(item) else _without_directives(_without_nulls(item))[1])
+            original.append(item if _is_plain(item) else _without_directives(without_nulls(item))[1])

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from argosy.api_types.messages import GoFields, go_fields
+from argosy.api_types import empty_values, messages
+from argosy.api_types.messages import ProtoField
 from argosy.control_plane.apiserver.types.schema.catalog import (
-    GVK_EXTENSION,
     INT_OR_STRING_DEFINITION,
     META_V1_PREFIX,
     QUANTITY_DEFINITION,
@@ -35,85 +35,8 @@ _SPECIAL = {
     "io.k8s.apimachinery.pkg.runtime.RawExtension": ANY_TYPE,
 }
 
-_WRITTEN_WHEN_EMPTY = frozenset(
-    (
-        ("v1.AllocationResult", "devices"),
-        ("v1.ResourceClaimSpec", "devices"),
-        ("v1.ResourceClaimTemplateSpec", "metadata"),
-        ("v1.ResourceClaimTemplateSpec", "spec"),
-        ("v1.ContainerStatus", "lastState"),
-        ("v1.ContainerStatus", "state"),
-        ("v1.Endpoint", "conditions"),
-        ("v1.EndpointSlice", "endpoints"),
-        ("v1.Event", "deprecatedSource"),
-        ("v1.Event", "eventTime"),
-        ("v1.Event", "firstTimestamp"),
-        ("v1.Event", "lastTimestamp"),
-        ("v1.Event", "regarding"),
-        ("v1.Event", "reportingComponent"),
-        ("v1.Event", "reportingInstance"),
-        ("v1.Event", "source"),
-        ("v1.IngressStatus", "loadBalancer"),
-        ("v1.NetworkPolicySpec", "podSelector"),
-        ("v1.NodeDaemonEndpoints", "kubeletEndpoint"),
-        ("v1.NodeStatus", "daemonEndpoints"),
-        ("v1.NodeStatus", "nodeInfo"),
-        ("v1.NodeRuntimeHandler", "name"),
-        ("v1.PodDisruptionBudgetStatus", "currentHealthy"),
-        ("v1.PodDisruptionBudgetStatus", "desiredHealthy"),
-        ("v1.PodDisruptionBudgetStatus", "disruptionsAllowed"),
-        ("v1.PodDisruptionBudgetStatus", "expectedPods"),
-        ("v1.PriorityClass", "value"),
-        ("v1.ServiceStatus", "loadBalancer"),
-        ("v1.StatefulSetOrdinals", "start"),
-        ("v1.StatefulSetSpec", "serviceName"),
-        ("v1.StatefulSetStatus", "availableReplicas"),
-        ("v1.ClusterRoleBinding", "roleRef"),
-        ("v1.RoleBinding", "roleRef"),
-        *((f"v2.{source}MetricStatus", "metric") for source in ("External", "Object", "Pods")),
-        *(
-            (f"v2.{source}MetricStatus", "current")
-            for source in ("ContainerResource", "External", "Object", "Pods", "Resource")
-        ),
-        ("v2.ObjectMetricStatus", "describedObject"),
-    )
-)
-"""Fields that are written even when empty, like every kind's spec and status.
-
-They are structs and times that Go cannot omit, and fields that used to be required. Some clients reject objects
-without them. Upstream writes null for empty `endpoints`, which its own clients fail to read.
-"""
-
-_OMITTED_WHEN_EMPTY = frozenset((("v1.ValidatingAdmissionPolicyBindingSpec", "validationActions"),))
-"""Required lists that Go omits when they are empty."""
-
-_NULL_LISTS = frozenset(
-    (
-        ("v1.ClusterRole", "rules"),
-        ("v1.EndpointSlice", "ports"),
-        ("v1.Role", "rules"),
-        ("v2.HorizontalPodAutoscalerStatus", "currentMetrics"),
-    )
-)
-"""Optional lists that Go writes as null when unset. A manager owns one if it writes `[]`, but not if it omits it."""
-
-_KEPT_EMPTY = _NULL_LISTS | {("v1.ObjectMeta", "managedFields"), ("v2.HPAScalingRules", "policies")}
-"""Lists that are kept when empty. Empty managedFields requests a reset, and empty policies must be rejected."""
-
-_NULL_WHEN_EMPTY = frozenset((("v1.ProjectedVolumeSource", "sources"),))
-"""Like `_NULL_LISTS`, but `[]` is dropped, so that it does not count as a change to an immutable spec."""
-
-_NULL_POINTERS = frozenset(
-    (
-        ("v1.AzureFilePersistentVolumeSource", "secretNamespace"),
-        ("v1.CapacityRequestPolicy", "default"),
-        ("v1.TypedLocalObjectReference", "apiGroup"),
-        ("v1.TypedObjectReference", "apiGroup"),
-    )
-)
-"""Optional pointer fields that Go writes as null when unset, other than timestamps."""
-_OMITTED_TIMESTAMP = ("v1.ObjectMeta", "creationTimestamp")
-"""The only timestamp that Go omits when unset, instead of writing null."""
+_KEPT_EMPTY = frozenset((("v1.ObjectMeta", "managedFields"), ("v2.HPAScalingRules", "policies")))
+"""Omitted lists that decoding keeps when empty: managedFields requests a reset, and policies must be rejected."""
 
 _INTEGERS = {"int32": ScalarType.INT32, "int64": ScalarType.INT64}
 
@@ -147,7 +70,7 @@ class TypeBuilder:
             TypeKind.STRUCT, go_type_name(name), atomic=schema.get("x-kubernetes-map-type") == "atomic"
         )
         self._types[name] = built
-        self._fill(built, schema, go_fields(name))
+        self._fill(built, schema, messages.go_fields(name))
         return built
 
     def type_for_schema(self, schema: JsonObject) -> SchemaType:
@@ -184,7 +107,7 @@ class TypeBuilder:
         atomic = schema.get("x-kubernetes-map-type") == "atomic"
         if "properties" in schema:
             built = SchemaType(TypeKind.STRUCT, "struct", atomic=atomic)
-            self._fill(built, schema, GoFields())
+            self._fill(built, schema, {})
             return built
         elements = schema.get("additionalProperties")
         if isinstance(elements, dict):
@@ -192,19 +115,14 @@ class TypeBuilder:
             return SchemaType(TypeKind.MAP, f"map[string]{element.go_name}", element=element, atomic=atomic)
         return ANY_TYPE
 
-    def _fill(self, built: SchemaType, schema: JsonObject, go: GoFields) -> None:
-        required, of_kind = (
-            set(schema.get("required", ())),
-            GVK_EXTENSION in schema and "metadata" in schema["properties"],
-        )
+    def _fill(self, built: SchemaType, schema: JsonObject, go_fields: Mapping[str, ProtoField]) -> None:
         for name, item in schema["properties"].items():
-            built_type = self.type_for_schema(item)
-            kept = (built.go_name, name) in _WRITTEN_WHEN_EMPTY or (of_kind and name in ("spec", "status"))
-            if not kept and self._is_null(built, name, built_type, go, required):
+            built_type, go = self.type_for_schema(item), go_fields.get(name)
+            is_null = go is not None and empty_values.is_written_as_null(go)
+            if is_null:
                 built.null_when_unset += (name,)
-            # Go writes null for unset bytes, which is the same as omitting them.
-            plain = built_type.shape is TypeKind.SCALAR and built_type.scalar is not ScalarType.BYTES
-            always = kept or (name in required and plain)
+            is_written = go is not None and empty_values.is_written(go)
+            can_be_empty = go is not None and (go.absent_when_empty or go.repeated or go.is_map)
             strategies = str(item.get("x-kubernetes-patch-strategy", ""))
             built.fields[name] = StructField(
                 name=name,
@@ -212,27 +130,10 @@ class TypeBuilder:
                 patch_strategies=frozenset(strategies.split(",")) if strategies else frozenset(),
                 merge_key=str(item.get("x-kubernetes-patch-merge-key", "")),
                 is_leaf=item.get("x-kubernetes-map-type", "atomic" if built_type.is_leaf else "") == "atomic",
-                required=name in required and (built.go_name, name) not in _OMITTED_WHEN_EMPTY,
-                is_held_by_value=name in go.structs and built_type.shape is TypeKind.STRUCT,
-                omits_zero=name in go.zero_valued
-                and name not in required
-                and not kept
-                and (built.go_name, name) not in _KEPT_EMPTY,
-                writes_zero=kept or (always and (name in go.zero_valued or name in go.structs)),
+                is_held_by_value=go is not None and go.is_struct and built_type.shape is TypeKind.STRUCT,
+                omits_zero=can_be_empty and not is_written and (built.go_name, name) not in _KEPT_EMPTY,
+                writes_zero=is_written and not is_null,
             )
-
-    def _is_null(
-        self, built: SchemaType, name: str, field_type: SchemaType, go: GoFields, required: set[str]
-    ) -> bool:
-        """Return whether upstream serializes the field `name` of the struct `built` as JSON null when it is unset.
-
-        That is so for most required lists and timestamps, and for some other listed fields.
-        """
-        field = built.go_name, name
-        if field_type.shape is TypeKind.LIST:
-            is_listed = field in _NULL_LISTS or field in _NULL_WHEN_EMPTY
-            return is_listed or (name in required and field not in _OMITTED_WHEN_EMPTY)
-        return field in _NULL_POINTERS or (name in go.timestamps and field != _OMITTED_TIMESTAMP)
 
 
 def _string_scalar(text_format: str) -> ScalarType:

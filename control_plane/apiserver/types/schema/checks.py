@@ -1,9 +1,9 @@
 """Compiles each type into a function that checks and normalizes an object in one pass, as Go's decoder would.
 
-The function drops nulls and unknown fields in place, normalizes times and quantities, adds the fields that Go writes
-even when empty, and reports unknown fields and wrong types. Paths are built only when there is something to report:
-each closure returns its findings, and its caller prepends its own position. Generic JSON Schema validation takes
-fifty times as long.
+The function drops nulls and unknown fields in place, normalizes times and quantities, adds the zero values that Go
+writes, and reports unknown fields, empty lists and maps, and wrong types. Paths are built only when there is
+something to report: each closure returns its findings, and its caller prepends its own position. Generic JSON Schema
+validation takes fifty times as long.
 """
 
 from __future__ import annotations
@@ -18,11 +18,12 @@ from argosy.objects import quantity
 
 MAX_UNKNOWN_FIELDS = 100
 """Upstream's limit on the number of strict decoding errors."""
+MAX_EMPTY_FIELDS = 1000
 
 
 @dataclass(slots=True)
 class DecodeProblem:
-    """An unknown field or, if `is_undecodable`, a value that cannot be decoded."""
+    """An unknown field, an empty one or, if `is_undecodable`, a value that cannot be decoded."""
 
     path: list[str | int]
     """The path to the value, outermost first, with ints as list indices. It is built from the inside out."""
@@ -32,6 +33,8 @@ class DecodeProblem:
     go_type: str = ""
     struct: str = ""
     """The name of the innermost Go struct that contains the value."""
+    is_empty: bool = False
+    """True for a list, map or bytes field that is present but empty. It is no error, but Go can tell it from nil."""
 
     @property
     def is_undecodable(self) -> bool:
@@ -49,7 +52,7 @@ class MapKey(str):
 
 
 DecodeProblems = list[DecodeProblem] | None
-"""A check's result: None, up to `MAX_UNKNOWN_FIELDS` unknown fields, or one undecodable value, which comes last."""
+"""A check's result: None, a limited number of unknown and empty fields, or one undecodable value."""
 CheckFunction = Callable[[Any], DecodeProblems]
 ValueConverter = Callable[[Any], object]
 
@@ -97,17 +100,14 @@ class CheckCompiler:
         if checker is not None:
             return checker
         entries: dict[str, FieldEntry] = {}
-        written = [
-            (name, list if item.type.shape is TypeKind.LIST else self._empty(item.type))
-            for name, item in built.fields.items()
-            if item.writes_zero
-        ]
+        written = [(name, self._empty(item.type)) for name, item in built.fields.items() if item.writes_zero]
         check = _struct_check(built.short_name, entries, written)
         self._structs[id(built)] = check
         self._pinned_types.append(built)  # Keep the type alive, so that its id() is not reused.
         for name, item in built.fields.items():
             entry = self.value_check(item.type)
-            entries[name] = (entry.expected, entry.nested, entry.convert, entry.type, item.omits_zero)
+            is_nilable = item.type.shape in (TypeKind.LIST, TypeKind.MAP) or item.type.scalar is ScalarType.BYTES
+            entries[name] = (entry.expected, entry.nested, entry.convert, entry.type, item.omits_zero, is_nilable)
         return check
 
     def _empty(self, value_type: SchemaType) -> Callable[[], object]:
@@ -208,8 +208,8 @@ def _convert_or_reject(
     return value, [_mismatch(value, value_type)]
 
 
-FieldEntry = tuple[type | None, CheckFunction | None, ValueConverter | None, SchemaType, bool]
-"""A `ValueCheck` unpacked into a tuple for speed, plus whether the zero value is dropped."""
+FieldEntry = tuple[type | None, CheckFunction | None, ValueConverter | None, SchemaType, bool, bool]
+"""A `ValueCheck` as a tuple for speed, plus whether the zero value is dropped, and whether it is reported."""
 
 
 def _add_nested_problems(
@@ -222,8 +222,6 @@ def _add_nested_problems(
     """
     if found[-1].is_undecodable:
         findings, found = None, found[-1:]
-    elif findings is not None:
-        found = found[: MAX_UNKNOWN_FIELDS - len(findings)]
     for finding in found:
         finding.path.insert(0, part)
         if (
@@ -236,6 +234,9 @@ def _add_nested_problems(
     if findings is None:
         return found
     findings += found
+    if len(findings) > 2 * (MAX_UNKNOWN_FIELDS + MAX_EMPTY_FIELDS):
+        unknown = [finding for finding in findings if not finding.is_empty]
+        return unknown[:MAX_UNKNOWN_FIELDS] + [finding for finding in findings if finding.is_empty][:MAX_EMPTY_FIELDS]
     return findings
 
 
@@ -247,13 +248,18 @@ def _struct_check(
     def check(value: dict[str, Any]) -> DecodeProblems:
         findings: list[DecodeProblem] | None = None
         dropped: list[str] | None = None
+        unknown = 0
         for key, item in value.items():
             entry = get(key)
             if entry is None:
-                if findings is None or len(findings) < MAX_UNKNOWN_FIELDS:
+                if unknown < MAX_UNKNOWN_FIELDS:
+                    unknown += 1
                     findings = _add_nested_problems(findings, [DecodeProblem([])], key)
-            elif not item and entry[4] and type(item) is (entry[0] or str):
-                pass
+            elif not item and (entry[4] or entry[5]) and type(item) is (entry[0] or str):
+                if entry[5]:
+                    findings = _add_nested_problems(findings, [DecodeProblem([], is_empty=True)], key)
+                if not entry[4]:
+                    continue
             elif type(item) is entry[0]:
                 nested = entry[1]
                 if nested is None:

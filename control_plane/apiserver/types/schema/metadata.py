@@ -5,7 +5,8 @@ Upstream: k8s.io/apiserver `registry/rest` (create.go, update.go, meta.go) and a
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Sequence
+from typing import Any, Final
 
 import orjson
 
@@ -17,7 +18,7 @@ from argosy.kinds.kind import Kind
 from argosy.objects import errors, generate, meta, names
 from argosy.objects.errors import FieldError
 from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
+from argosy.objects.types import FieldPath, JsonObject
 
 MAX_ANNOTATIONS_BYTES: Final = 256 << 10
 FOREGROUND_FINALIZER: Final = "foregroundDeletion"
@@ -255,13 +256,15 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     return found
 
 
-def bump_generation(new: JsonObject, old: JsonObject, kind: Kind, subresource: str = "") -> None:
+def bump_generation(
+    new: JsonObject, old: JsonObject, kind: Kind, subresource: str = "", empty_fields: Sequence[FieldPath] = ()
+) -> None:
     """Set metadata.generation of the updated object `new`, incrementing it if anything but metadata and status
     changed.
 
     Status counts too for a custom resource without a status subresource. If the kind's `generation_metadata_field`
     names a metadata field, a change to that field also counts, except in a status update. Kinds without a generation
-    are left alone.
+    are left alone. `empty_fields` has the paths that the request wrote as empty, which a stored object never has.
     """
     if not kind.has_generation:
         return
@@ -270,8 +273,21 @@ def bump_generation(new: JsonObject, old: JsonObject, kind: Kind, subresource: s
     if kind.generation_metadata_field and subresource != "status":
         part = kind.generation_metadata_field
         changed = changed or (old["metadata"].get(part) or {}) != (new["metadata"].get(part) or {})
+    if kind.empty_changes_generation and subresource != "status":
+        changed = changed or any(_stays_empty(new, path) for path in empty_fields)
     generation = meta.generation(old)
     new["metadata"]["generation"] = generation + 1 if changed else max(generation, 1)
+
+
+def _stays_empty(obj: JsonObject, path: FieldPath) -> bool:
+    """Return whether a field that a request wrote as empty is outside metadata and status, and got no default."""
+    value: Any = obj
+    try:
+        for part in path:
+            value = value[part]
+    except (LookupError, TypeError):
+        value = None
+    return not value and path[0] not in ("metadata", "status")
 
 
 def _are_equivalent(new: JsonObject, old: JsonObject, kind: Kind) -> bool:

@@ -18,7 +18,7 @@ from argosy.control_plane.apiserver.types.schema.checks import CheckCompiler
 from argosy.control_plane.apiserver.types.schema.types import SchemaType, TypeKind
 from argosy.objects import errors as status
 from argosy.objects.errors import ApiError, CauseType, FieldError
-from argosy.objects.types import JsonObject
+from argosy.objects.types import FieldPath, JsonObject
 
 
 @dataclass(slots=True)
@@ -31,6 +31,8 @@ class CheckResult:
     """Messages such as `unknown field "spec.foo"`, in the order of the object's fields."""
     embedded_errors: list[FieldError] = field(default_factory=list)
     """Those of `errors` that are in a custom resource's embedded resources, as validation would report them."""
+    empty_fields: list[FieldPath] = field(default_factory=list)
+    """The paths of the lists, maps and bytes that were present but empty. The check has dropped most of them."""
 
 
 _RESET: Final = {"v1.CertificateSigningRequest": ("spec", "status")}
@@ -61,6 +63,9 @@ class CompiledSchema:
         """
         result = CheckResult()
         for finding in self._check(obj) or ():
+            if finding.is_empty:
+                result.empty_fields.append(tuple(finding.path))
+                continue
             path = status.shorten(checks.format_path(finding.path))
             if finding.message or finding.go_type:
                 result.errors.append(FieldError(CauseType.TYPE_INVALID, path, checks.decoder_message(finding)))
@@ -78,15 +83,12 @@ class CompiledSchema:
         """Return the 400 error for unknown or duplicate fields under fieldValidation=Strict."""
         return self.decode_error(strict_decoding_message(problems))
 
-    def check_or_raise(self, obj: JsonObject) -> list[str]:
-        """Check the object of a create or update, and return the messages about unknown fields.
-
-        Raises ApiError 400 if a value cannot be decoded.
-        """
+    def check_or_raise(self, obj: JsonObject) -> CheckResult:
+        """Check the object of a create or update. Raises ApiError 400 if a value cannot be decoded."""
         result = self.check(obj)
         if result.errors:
             raise self.decode_error(result.errors[0].message)
-        return result.unknown_fields
+        return result
 
 
 def strict_decoding_message(problems: Sequence[str]) -> str:
@@ -102,13 +104,13 @@ def invalid_patch_error(message: str, patched: str) -> ApiError:
 def go_zero_value(root: SchemaType) -> JsonObject:
     """Return the JSON object that upstream would serialize for a struct of type `root` with no field set.
 
-    It is not always empty. Go still writes nested non-pointer structs, some scalars as zero and some lists as null.
+    It is not always empty. Go still writes nested non-pointer structs, some scalars as zero and other fields as null.
     """
     zero: JsonObject = {}
     for name, item in root.fields.items():
         if item.is_held_by_value:
             zero[name] = go_zero_value(item.type)
-        elif item.type.shape is TypeKind.LIST and name in root.null_when_unset:
+        elif name in root.null_when_unset:
             zero[name] = None
         elif item.writes_zero and item.type.shape is TypeKind.SCALAR:
             zero[name] = checks.zero_value_factory(item.type)()

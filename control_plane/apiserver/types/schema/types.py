@@ -61,7 +61,7 @@ class SchemaType:
     untyped: bool = False
     """True for a STRUCT or MAP that also accepts any other JSON value. Lists are then atomic."""
     null_when_unset: tuple[str, ...] = ()
-    """For a STRUCT, the fields that Go writes as null when unset. Argosy omits them, but they still have owners."""
+    """For a STRUCT, the fields that Go writes as null when unset. Decoding drops them, but they have owners."""
 
     @property
     def is_leaf(self) -> bool:
@@ -88,14 +88,12 @@ class StructField:
     """The key that identifies list items in a strategic merge (x-kubernetes-patch-merge-key)."""
     is_leaf: bool = False
     """True if the value is owned as a whole, because of its type or of a marker on this field."""
-    required: bool = False
-    """True if Go always serializes the field, even when it is empty."""
     is_held_by_value: bool = False
     """True if Go holds the struct by value rather than by pointer, so that it exists even when unset."""
     omits_zero: bool = False
     """True if Go treats the zero value (`""`, 0, false, an empty list or map) as unset and omits it."""
     writes_zero: bool = False
-    """True if Go writes the zero value when the field is unset, so that decoding adds a missing field."""
+    """True if Go writes the zero value when the field is unset, and it is not null, so that decoding adds it."""
 
 
 ANY_TYPE = SchemaType(TypeKind.ANY, "interface {}")

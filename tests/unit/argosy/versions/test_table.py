@@ -33,6 +33,8 @@ def test_every_field_and_resource_exists() -> None:
 def test_code_reads_every_entry_without_fields_and_no_other_name() -> None:
     folders = "argosy/kinds argosy/objects argosy/scheduling argosy/daemon control_plane deploy/config node_agent"
     source = "".join(file.read_text() for folder in folders.split() for file in (ROOT / folder).rglob("*.py"))
+    tables = "".join(file.read_text() for file in (ROOT / "argosy/api_types/tables").glob("*.py"))
+    source += "".join(f'versions.is_enabled("{name}")' for name in re.findall(r"!(\w+)", tables))
     assert set(re.findall(r'versions\.is_enabled\(\s*"(\w+)"', source)) <= {*GATES, *CHANGES, *RELEASE_CHANGES}
     without_fields = [*CHANGES, *(name for name, gate in GATES.items() if not gate.fields)]
     assert [name for name in without_fields if f'"{name}"' not in source] == []

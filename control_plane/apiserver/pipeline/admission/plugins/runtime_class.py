@@ -52,7 +52,7 @@ class RuntimeClassAdmission(AdmissionPlugin):
         if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
             return
         spec = meta.spec(attributes.obj or {})
-        if spec.get("overhead") is None:
+        if spec.get("overhead") is None and ("spec", "overhead") not in attributes.request.empty_fields:
             return
         entry = self._classes.get(spec.get("runtimeClassName") or "")
         if entry is None or not (entry.obj.get("overhead") or {}).get("podFixed"):

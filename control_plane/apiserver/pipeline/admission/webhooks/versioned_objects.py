@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.types.patch import json_patch
@@ -96,6 +97,8 @@ class VersionConverter:
             new = await _to_request_version(attributes, served, patched)
             served.kind.default(new)
         _restore_server_metadata(new, obj)
+        empty_values.complete(new, keep_empty_lists=True)
+        attributes.request.empty_fields = result.empty_fields  # Upstream also encodes and decodes the object here.
         if new == obj:
             return False
         obj.clear()

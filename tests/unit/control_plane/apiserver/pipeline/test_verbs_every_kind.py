@@ -7,6 +7,7 @@ import pytest
 from argosy.client import PatchType
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import without_nulls
 from tests.scene import scene
 
 LABEL = "e2e"
@@ -107,9 +108,9 @@ async def check_status(resource, obj, status):
     ignored = await resource.update({**obj, "status": status})
     assert ignored["status"] == obj["status"] != status
     patched = await resource.patch(name, {"status": status, "spec": None}, namespace=space, subresource="status")
-    assert (patched["status"], patched["spec"]) == (status, obj["spec"])
+    assert (without_nulls(patched["status"]), patched["spec"]) == (status, obj["spec"])
     read = await resource.get(name, namespace=space, subresource="status")
-    assert read["status"] == status
+    assert read["status"] == patched["status"]
     emptied = await resource.update_status({**read, "status": {}})
     assert emptied["status"] == ({"attached": False} if "attached" in status else {})
 
@@ -253,7 +254,7 @@ async def test_empty_claim_template_is_returned_with_empty_structs(api) -> None:
     """Go's JSON encoder cannot omit empty structs."""
     template = make_object("resource.k8s.io/v1", "ResourceClaimTemplate", "x", True, spec={})
     created = await api.client().resourceclaimtemplates.create(template)
-    assert created["spec"] == {"metadata": {}, "spec": {"devices": {}}}
+    assert created["spec"] == {"metadata": {}, "spec": {"devices": {"requests": None}}}
 
 
 @scene("with_api")

@@ -1,5 +1,6 @@
 """Tests for computing the patch between two pod statuses."""
 
+from argosy.api_types import empty_values
 from argosy.node_agent.pod.status.pod_status import build_pod_status
 from argosy.node_agent.pod.status.status_patch import apply_status, status_patch
 from argosy.node_agent.runtime.interface import ContainerState
@@ -27,3 +28,12 @@ def test_patch_gives_the_exact_status_and_is_then_empty() -> None:
     assert {item["type"] for item in local["conditions"]} == {
         item["type"] for item in patched["status"]["conditions"]
     }
+
+
+def test_the_nulls_that_the_api_server_adds_need_no_patch() -> None:
+    ended = {"name": "a", "state": {"terminated": {"exitCode": 128}}, "lastState": {}}
+    ended |= {"ready": False, "restartCount": 0, "image": "i", "imageID": ""}
+    status = {"conditions": [{"type": "Ready", "status": "False"}], "containerStatuses": [ended]}
+    stored = make_pod() | {"apiVersion": "v1", "kind": "Pod", "status": meta.copy(status)}
+    assert empty_values.complete(stored) and stored["status"] != status
+    assert status_patch(stored, status) is None

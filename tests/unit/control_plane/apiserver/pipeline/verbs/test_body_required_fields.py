@@ -21,7 +21,7 @@ PROBED = {
 OMITTED_FIELD_CASES = {
     "statefulsets": ("apps/v1", "StatefulSet", {"spec": SET}, ("spec", "serviceName"), ""),
     "networkpolicies": ("networking.k8s.io/v1", "NetworkPolicy", {"spec": {}}, ("spec", "podSelector"), {}),
-    "endpointslices": ("discovery.k8s.io/v1", "EndpointSlice", {"addressType": "IPv4"}, ("endpoints",), []),
+    "endpointslices": ("discovery.k8s.io/v1", "EndpointSlice", {"addressType": "IPv4"}, ("endpoints",), None),
     "podtemplates": (
         "v1", "PodTemplate", {"template": PROBED},
         ("template", "spec", "containers", 0, "livenessProbe", "httpGet", "httpHeaders", 0, "value"), "",

@@ -47,7 +47,7 @@ async def test_pdb_update_requires_a_resource_version(_api, http) -> None:
     [
         ("apps/v1", "replicasets", {"selector": {"matchLabels": {"a": "b"}}, "template": TEMPLATE}, {"replicas": 0}),
         ("networking.k8s.io/v1", "ingresses", {"defaultBackend": BACKEND}, {"loadBalancer": {}}),
-        ("autoscaling/v2", "horizontalpodautoscalers", SCALING, {"desiredReplicas": 0}),
+        ("autoscaling/v2", "horizontalpodautoscalers", SCALING, {"desiredReplicas": 0, "currentMetrics": None}),
         ("", "persistentvolumeclaims", CLAIM, {"phase": "Pending"}),
     ],
 )

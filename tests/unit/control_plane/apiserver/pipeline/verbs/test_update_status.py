@@ -12,6 +12,7 @@ from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.control_plane.apiserver.state.request import PatchType as ServedPatch
 from argosy.kinds import BUILTIN_KINDS
 from argosy.objects import meta
+from argosy.objects.merge_patch import without_nulls
 from argosy.sdk.resource import PatchType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
@@ -161,6 +162,7 @@ async def metadata_changed_by_status(resource, obj, status):
 
 
 def contains_fields(found, given):
+    found = without_nulls(found)
     return found == given or (isinstance(given, dict) and found is not None and given.items() <= found.items())
 
 
@@ -197,7 +199,9 @@ async def test_pod_status_update_preserves_qos_class_and_observed_generation(api
     written["status"] = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
     _, written = await http.call("PUT", f"{CORE}/pods/p/status", json=written)
     assert written["status"]["observedGeneration"] == 1
-    assert written["status"]["conditions"] == [{"type": "Ready", "status": "True", "observedGeneration": 1}]
+    assert without_nulls(written["status"]["conditions"]) == [
+        {"type": "Ready", "status": "True", "observedGeneration": 1}
+    ]
 
 
 @scene("with_rest")

@@ -32,7 +32,7 @@ def _containers(*containers: Obj) -> Obj:
 
 def _apply(live: Obj | None, applied: Obj, manager: str = "kubectl", *, force: bool = False, at: float = NOW) -> Obj:
     before = copy(live)
-    result = server_side_apply(live, applied, DEPLOYMENT, manager=manager, force=force, now_s=at)
+    result, _ = server_side_apply(live, applied, DEPLOYMENT, manager=manager, force=force, now_s=at)
     assert live == before
     return result
 
@@ -123,7 +123,8 @@ def test_fields_no_longer_applied_go_unless_others_own_them() -> None:
     one = _apply(None, _deployment(replicas=1, minReadySeconds=5, **_containers({"name": "a"}, {"name": "b"})))
     two = _apply(one, _deployment(minReadySeconds=5), "other")
     three = _apply(two, _deployment(**_containers({"name": "b"})))
-    assert three["spec"] == {"minReadySeconds": 5, **_containers({"name": "b"})}
+    template = {"metadata": {}, "spec": {"containers": [{"name": "b", "resources": {}}]}}
+    assert three["spec"] == {"minReadySeconds": 5, "strategy": {}, "template": template}
     assert _entry(three, "other")["fieldsV1"] == {"f:spec": {"f:minReadySeconds": {}}}
 
 
@@ -148,8 +149,8 @@ def test_list_elements_that_others_own_stay() -> None:
     update_managed_fields(injected, one, DEPLOYMENT, manager="injector", now_s=NOW)
     made = _apply(injected, _deployment(**_containers({"name": "a", "image": "i2"})))
     assert made["spec"]["template"]["spec"]["containers"] == [
-        {"name": "a", "image": "i2"},
-        {"name": "sidecar", "image": "s"},
+        {"name": "a", "image": "i2", "resources": {}},
+        {"name": "sidecar", "image": "s", "resources": {}},
     ]
 
 
@@ -249,7 +250,7 @@ def test_list_map_keys_use_their_defaults() -> None:
     update_managed_fields(live, None, SERVICE, manager="k", now_s=NOW)
     applied = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s"},
                "spec": {"ports": [{"port": 80, "targetPort": 8080}]}}  # fmt: skip
-    made = server_side_apply(live, applied, SERVICE, manager="kubectl", now_s=NOW)
+    made, _ = server_side_apply(live, applied, SERVICE, manager="kubectl", now_s=NOW)
     assert made["spec"]["ports"] == [{"port": 80, "protocol": "TCP", "nodePort": 30000, "targetPort": 8080}]
 
 
@@ -257,7 +258,7 @@ def test_status_is_claimed_only_through_its_subresource() -> None:
     applied = {**_deployment(replicas=1), "status": {"replicas": 1}}
     assert "f:status" not in _entry(_apply(None, applied), "kubectl")["fieldsV1"]
     live = _created(_deployment(replicas=1))
-    made = server_side_apply(live, applied, DEPLOYMENT, manager="ctl", force=True, subresource="status", now_s=NOW)
+    made, _ = server_side_apply(live, applied, DEPLOYMENT, manager="ctl", force=True, subresource="status", now_s=NOW)
     entry = _entry(made, "ctl")
     assert (entry["subresource"], entry["fieldsV1"]) == ("status", {"f:status": {"f:replicas": {}}})
 
@@ -268,7 +269,7 @@ def test_applied_status_takes_no_ownership_from_the_status_manager() -> None:
     update_managed_fields(reported, live, DEPLOYMENT, manager="controller", subresource="status", now_s=NOW)
     made = _apply(reported, {**_deployment(replicas=1), "status": {"replicas": 0}})
     assert _entry(made, "controller")["fieldsV1"] == {"f:status": {"f:replicas": {}}}
-    made = server_side_apply(
+    made, _ = server_side_apply(
         reported, _deployment(replicas=5), DEPLOYMENT, manager="ctl", subresource="status", now_s=NOW
     )
     assert made["metadata"]["managedFields"] == reported["metadata"]["managedFields"], "nor a spec from its owner"
@@ -292,7 +293,7 @@ def test_apply_matches_a_reference_model_of_a_map(steps: list[tuple[str, dict[st
             applied["data"] = data
         clash = {key for key in data if key in values and values[key] != data[key] and owners[key] - {manager}}
         try:
-            live = server_side_apply(live, applied, CONFIG_MAP, manager=manager, force=force, now_s=NOW)
+            live, _ = server_side_apply(live, applied, CONFIG_MAP, manager=manager, force=force, now_s=NOW)
         except ApiError as error:
             assert error.code == 409 and clash and not force
             assert {cause["field"] for cause in error.status["details"]["causes"]} == {
@@ -322,12 +323,12 @@ def test_reapplying_a_prebound_pv_keeps_the_claim_ref_uid() -> None:
     volume = SCHEMAS.for_kind("", "v1", "PersistentVolume")
     wanted: Obj = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"}}
     wanted["spec"] = {"claimRef": {"namespace": "n", "name": "c"}}
-    made = server_side_apply(None, wanted, volume, manager="a", now_s=NOW)
+    made, _ = server_side_apply(None, wanted, volume, manager="a", now_s=NOW)
     assert _entry(made, "a")["fieldsV1"] == {"f:spec": {"f:claimRef": {"f:name": {}, "f:namespace": {}}}}
     bound = copy(made)
     bound["spec"]["claimRef"]["uid"] = "u"
     update_managed_fields(bound, made, volume, manager="controller", now_s=NOW)
-    assert server_side_apply(bound, wanted, volume, manager="a", now_s=NOW)["spec"]["claimRef"]["uid"] == "u"
+    assert server_side_apply(bound, wanted, volume, manager="a", now_s=NOW)[0]["spec"]["claimRef"]["uid"] == "u"
 
 
 def _with_variables(*values: str) -> Obj:
@@ -338,7 +339,8 @@ def test_duplicate_items_are_owned_as_one_and_replaced_only_by_force() -> None:
     live = _with_variables("1", "2")
     update_managed_fields(live, None, DEPLOYMENT, manager="first", now_s=NOW)
     assert _refusal(live, _with_variables("3")).message.endswith('.env[name="A"]')
-    assert _apply(live, _with_variables("3"), force=True)["spec"] == _with_variables("3")["spec"]
+    (container,) = _apply(live, _with_variables("3"), force=True)["spec"]["template"]["spec"]["containers"]
+    assert container["env"] == [{"name": "A", "value": "3"}]
 
 
 def test_applying_an_empty_map_removes_its_keys_but_keeps_its_parent() -> None:

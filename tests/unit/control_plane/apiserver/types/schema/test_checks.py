@@ -205,7 +205,7 @@ def test_a_micro_time_has_six_decimals_wherever_there_is_one() -> None:
 
 def test_embedded_objects_are_left_alone() -> None:
     revision = SCHEMAS.for_kind("apps", "v1", "ControllerRevision")
-    obj = {"data": {"anything": [1, None, {"x": "y"}]}, "revision": 1}
+    obj = {"metadata": {}, "data": {"anything": [1, None, {"x": "y"}]}, "revision": 1}
     before = copy(obj)
     result = revision.check(obj)
     assert (result.errors, result.unknown_fields, obj) == ([], [], before)
