@@ -13,7 +13,7 @@ import json
 import math
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 
 from tests.peers.answers import Response, message
@@ -24,23 +24,40 @@ from tests.peers.writes.differences import compare, list_leaves
 from tests.peers.writes.known import KnownDifference, find_known
 from tests.termination import interrupt_on_termination
 
+EMPTY_VALUES_SHARE = 0.25
+"""The further requests that write empty values, as a share of `--requests`."""
 
-async def record(peer: Server, seed: int, requests: int, path: Path) -> None:
-    """Write cases with at least this many requests to a file. Kinds with more fields get more of them."""
+
+async def generate_cases(peer: Server, seed: int, requests: int, kinds: Sequence[str]) -> AsyncIterator[Case]:
+    """Yield cases with at least this many requests. Kinds with more fields get more of them.
+
+    If `kinds` is not empty, only their share of the cases is generated.
+    """
     schemas, resources = await discover(peer)
     weights = [math.sqrt(len(item.paths)) * (1 if item.is_stored else 0.2) for item in resources]
+    for index, (resource, weight) in enumerate(zip(resources, weights, strict=True)):
+        if kinds and resource.kind not in kinds:
+            continue
+        if resource.is_stored:
+            yield await CaseGenerator(peer, schemas, resource, f"s{seed}r{index}names").record_names()
+        for letter, share, record_case in (
+            ("n", 1, CaseGenerator.record),
+            ("e", EMPTY_VALUES_SHARE, CaseGenerator.record_empty_values),
+        ):
+            sent = 0
+            while sent < share * requests * weight / sum(weights):
+                case = await record_case(CaseGenerator(peer, schemas, resource, f"s{seed}r{index}{letter}{sent}"))
+                sent += len(case.steps)
+                yield case
+
+
+async def record(cases: AsyncIterator[Case], path: Path) -> None:
+    """Write cases to a file, which appears only once it is complete."""
     partial = path.with_suffix(".partial")
     path.parent.mkdir(parents=True, exist_ok=True)
     with partial.open("w", encoding="utf-8") as file:
-        for index, (resource, weight) in enumerate(zip(resources, weights, strict=True)):
-            if resource.is_stored:
-                case = await CaseGenerator(peer, schemas, resource, f"s{seed}r{index}names").record_names()
-                print(json.dumps(case, default=vars), file=file)
-            sent = 0
-            while sent < requests * weight / sum(weights):
-                case = await CaseGenerator(peer, schemas, resource, f"s{seed}r{index}n{sent}").record()
-                sent += len(case.steps)
-                print(json.dumps(case, default=vars), file=file)
+        async for case in cases:
+            print(json.dumps(case, default=vars), file=file)
     partial.rename(path)
 
 
@@ -104,17 +121,17 @@ class Report:
 
 async def run(options: argparse.Namespace, directory: Path) -> int:
     version = servers.minor_version(options.program)
-    path = directory / f"{version}-{options.seed}-{options.requests}.jsonl"
+    path = directory / f"{'-'.join(map(str, (version, options.seed, options.requests, *options.kinds)))}.jsonl"
     if not path.exists():
         async with servers.serve([options.program]) as peer:
-            await record(peer, options.seed, options.requests, path)
+            await record(generate_cases(peer, options.seed, options.requests, options.kinds), path)
     report = Report(version)
     async with servers.serve(servers.argosy_command(version)) as server:
         for case in read_cases(path):
             if not options.only or {case.id, case.kind} & {*options.only}:
                 await report.replay(server, case)
     if not report.outcomes.total():
-        raise SystemExit("no case was selected; check --only and --requests")
+        raise SystemExit("no case was selected; check --kinds, --only and --requests")
     report.print_summary()
     return 1 if report.outcomes["unlisted"] else 0
 
@@ -126,6 +143,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--requests", type=int, default=22_000, help="number of requests to generate")
     parser.add_argument("--recordings", type=Path, help="directory that caches upstream's responses")
+    parser.add_argument("--kinds", nargs="+", default=(), metavar="KIND", help="generate only these kinds' requests")
     parser.add_argument("--only", nargs="+", metavar="NAME", help="replay only these kinds or case IDs")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:

@@ -23,6 +23,7 @@ ALL_SEEDS = SEEDS + yaml.safe_load(Path(__file__).with_name("seeds.yaml").read_t
 NAMES = ("", "n.b", "1n", "N", "n:b", "n_b", "n b", "n-", "ñ", "n%b", "..", *("n" * size for size in (53, 64, 254)))
 CREATES = 10
 UPDATES = 8
+EMPTY_VALUES = 8
 MAX_ATTEMPTS = 10
 UPDATE_VERBS = ("update", "update", "replace", "merge", "strategic", "json", "apply")
 SUBRESOURCE_FIELDS = {
@@ -179,6 +180,24 @@ class CaseGenerator:
         async with self._session:
             for name in NAMES:
                 await self._send("dry-run", "", apply_merge_patch(self._seed, {"metadata": {"name": name}}))
+        return self._case
+
+    async def record_empty_values(self) -> Case:
+        """Write fields as empty or null. Each update is sent twice, because a repeat can raise the generation."""
+        parents = {path[:-1] for path in self._resource.paths}
+        containers = [path for path in self._resource.paths if path in parents]
+        async with self._session:
+            is_created = self._resource.is_stored and await self._send("create", "", self._seed)
+            for _ in range(EMPTY_VALUES):
+                path = self._choose_path(containers if self._rng.random() < 0.85 else self._resource.paths)
+                edited = self._editor.clear(self._seed, path)
+                subresource = path[0] if path[0] in self._resource.subresources else ""
+                if is_created and (subresource or await self._send("dry-run", "", edited)):
+                    verb = self._rng.choice(("replace", "apply"))
+                    if await self._send(verb, subresource, edited):
+                        await self._send(verb, subresource, edited)
+                elif not is_created:
+                    await self._send("dry-run", "", edited)
         return self._case
 
     async def _send_edits(self, verbs: tuple[str, ...], subresource: str, count: int) -> None:

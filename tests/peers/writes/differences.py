@@ -56,12 +56,12 @@ def _rejected_fields(response: Response) -> dict[str, str]:
 
 
 def _normalize(value: Any, field: str) -> Any:
-    """Return a value without nulls, and with placeholders for what each server chooses for itself."""
+    """Return a value with placeholders for what each server chooses for itself."""
     if isinstance(value, dict):
         if value.get("kind") in RECONCILED_KINDS and not field:
             value = value | {"status": None}
-        return {key: _normalize(item, key) for key, item in value.items() if item is not None}
-    if field == "managedFields":  # The entries are ordered by time.
+        return {key: _normalize(item, key) for key, item in value.items()}
+    if field == "managedFields" and value:  # The entries are ordered by time.
         return {
             f"{entry['manager']}/{entry['operation']}/{entry.get('subresource', '')}": entry.get("fieldsV1")
             for entry in value
@@ -69,7 +69,7 @@ def _normalize(value: Any, field: str) -> Any:
         }
     if isinstance(value, list):
         return [_normalize(item, field) for item in value]
-    if field == "resourceVersion" and value.isdecimal():
+    if field == "resourceVersion" and str(value).isdecimal():
         return "(revision)"
     if field in ("clusterIP", "clusterIPs", "nodePort", "healthCheckNodePort") and _ALLOCATED.fullmatch(str(value)):
         return "(allocated)"
@@ -83,5 +83,5 @@ def _compare_values(ours: Any, theirs: Any, path: str) -> Iterator[Difference]:
     elif isinstance(ours, list) and isinstance(theirs, list) and len(ours) == len(theirs):
         for our_item, their_item in zip(ours, theirs, strict=True):
             yield from _compare_values(our_item, their_item, f"{path}[]")
-    elif ours != theirs:
+    elif ours != theirs or type(ours) is not type(theirs):  # In Python, 1 equals 1.0 and True.
         yield Difference(f"object {path}", f"{json.dumps(ours)} | {json.dumps(theirs)}")

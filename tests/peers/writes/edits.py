@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from tests.peers.objects import Schema, Schemas
@@ -15,6 +15,8 @@ ITEM = "*"
 """The part of a path that stands for any item of a list or map."""
 _FIXED = {("apiVersion",), ("kind",), *(("metadata", name) for name in ("name", "namespace", "resourceVersion"))}
 _REMOVE = object()
+_Change = Callable[[Any, Schema, str], Any]
+"""Returns a field's new value, given its present value, its schema and its name."""
 _NEEDED_FIELDS = {
     "Container": ("image",),
     "EphemeralContainer": ("image",),
@@ -79,12 +81,21 @@ class Editor:
 
     def edit(self, obj: dict[str, Any], path: FieldPath) -> dict[str, Any]:
         """Return a copy of an object with one field set or removed. Missing parents are generated."""
-        return self._edit(copy.deepcopy(obj), self._schemas.for_object(obj), path, "")
+        return self._edit(copy.deepcopy(obj), self._schemas.for_object(obj), path, "", self._replace)
 
-    def _edit(self, value: Any, schema: Schema, path: FieldPath, field: str) -> Any:
+    def clear(self, obj: dict[str, Any], path: FieldPath) -> dict[str, Any]:
+        """Return a copy of an object with one field empty or null. Missing parents are generated."""
+        return self._edit(copy.deepcopy(obj), self._schemas.for_object(obj), path, "", self._empty)
+
+    def _empty(self, _value: Any, schema: Schema, _field: str) -> Any:
+        if self._rng.random() < 0.25:
+            return None
+        return {"array": [], "object": {}, "integer": 0, "boolean": False}.get(schema.get("type", ""), "")
+
+    def _edit(self, value: Any, schema: Schema, path: FieldPath, field: str, change: _Change) -> Any:
         schema = resolve(self._schemas, schema)
         if not path:
-            return self._replace(value, schema, field)
+            return change(value, schema, field)
         if not value or not isinstance(value, list if "items" in schema else dict):
             value = self._generate(schema, field, optional_fields=0)
         child = _children(schema)[path[0]]
@@ -97,7 +108,7 @@ class Editor:
         else:
             key = self._map_key(child, odd=self._rng.random() < 0.25) if path[0] == ITEM else path[0]
             present = value.get(key)
-        value[key] = self._edit(present, child, path[1:], field if path[0] == ITEM else path[0])
+        value[key] = self._edit(present, child, path[1:], field if path[0] == ITEM else path[0], change)
         if value[key] is _REMOVE:
             del value[key]
         return value
