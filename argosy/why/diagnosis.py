@@ -17,14 +17,17 @@ from argosy.why.rules import (
     custom,
     deletion,
     devices,
+    disruption,
     node,
     pod,
+    pod_autoscalers,
     pvc,
     rbac,
     volume_snapshot,
     webhook,
     workload,
 )
+from argosy.why.rules.any_kind import needless_writes, owners, warnings
 from argosy.why.rules.networking import dns, gateway, ingress, service
 from argosy.why.rules.phrases import (
     RuleResult,
@@ -61,6 +64,9 @@ RULES_BY_KIND: Final[Mapping[str, Callable[[Snapshot, JsonObject], RuleResult]]]
     "CronJob": workload.diagnose_cron_job,
     "Job": workload.diagnose_job,
     "Pod": pod.diagnose_pod,
+    disruption.KIND: disruption.diagnose_pdb,
+    "HorizontalPodAutoscaler": pod_autoscalers.diagnose_pod_autoscaler,
+    pod_autoscalers.VPA_KIND: pod_autoscalers.diagnose_pod_autoscaler,
     "Service": service.diagnose_service,
     "Ingress": ingress.diagnose_ingress,
     "Gateway": gateway.diagnose_gateway,
@@ -89,6 +95,8 @@ def explain(snapshot: Snapshot, obj: JsonObject) -> Explanation:
 def explain_missing(snapshot: Snapshot, kind: str, namespace: str, name: str) -> Explanation:
     """Explain that an object does not exist, and suggest which one may have been meant."""
     requested, names = format_kind_name(kind, name), snapshot.list_names(kind, namespace)
+    if namespace and (collected := owners.find_wrongly_collected(snapshot, namespace).get((kind, namespace, name))):
+        return Explanation(requested, namespace, False, "it does not exist", (collected,))
     evidence = suggest_names(name, names)
     next_step = (
         "list the existing ones",
@@ -143,16 +151,20 @@ def _is_older(snapshot: Snapshot, kind: str, explanation: Explanation, since_s: 
 
 
 def list_unchecked(snapshot: Snapshot, namespace: str | None, kinds: Sequence[str] = ()) -> list[str]:
-    """Return the names of the objects that no rule could judge: those of `kinds`, or else custom resources,
-    Ingresses and routes.
+    """Return the names of the objects that no rule could judge: those of `kinds`, or else custom resources and
+    objects whose kind has a rule.
     """
     candidates = (
         obj
         for obj in _candidates(snapshot, namespace or "", kinds)
-        if kinds or "." in object_kind(obj) or object_kind(obj) in ("Ingress", *gateway.ROUTE_KINDS)
+        if kinds or "." in object_kind(obj) or (object_kind(obj) in RULES_BY_KIND and not _is_part_of_cluster(obj))
     )
     results = ((obj, _diagnose(snapshot, obj)) for obj in candidates if object_kind(obj) != "Pod")
     return sorted(format_object_name(obj) for obj, result in results if not (result.is_checked or result.findings))
+
+
+def _is_part_of_cluster(obj: JsonObject) -> bool:
+    return object_kind(obj) == "Service" and meta.namespace(obj) == component_pods.NAMESPACE
 
 
 def _candidates(snapshot: Snapshot, namespace: str, kinds: Sequence[str]) -> list[JsonObject]:
@@ -181,6 +193,9 @@ def _find_unhealthy(
                 verdict = verdict._replace(findings=component.omit_lost_nodes(snapshot, verdict.findings))
             if verdict.findings and (kinds or not verdict.may_be_intentional):
                 yield kind, _explanation(obj, verdict)
+    for (kind, inside, _), finding in owners.find_wrongly_collected(snapshot, namespace).items():
+        if not kinds or kind in kinds:
+            yield kind, Explanation(finding.subject, inside, False, "it does not exist", (finding,))
     for group in pod.group_by_problem(snapshot, pods):
         verdict = pod.diagnose_pod(snapshot, group[0])
         more = f"; {pluralize(len(group) - 1, 'more pod')} with the same problem" if group[1:] else ""
@@ -193,12 +208,15 @@ def _find_unhealthy(
 def _is_reported_under_owner(snapshot: Snapshot, obj: JsonObject) -> bool:
     """Return whether the object is reported under its owner, which is a workload or, for a ResourceClaim, a pod.
 
-    It is not if the owner is being deleted, or if finalizers block the object's own deletion.
+    It is not if the owner is being deleted, if finalizers block the object's own deletion, or if the garbage
+    collector cannot follow its references.
     """
     if object_kind(obj) == "Pod" and component_pods.is_component_pod(obj):
         return component.has_workload(snapshot, obj)
     ref = meta.controller_of(obj)
     if ref is None or object_kind(obj) not in ("Pod", "ReplicaSet", "Job", "ResourceClaim"):
+        return False
+    if object_kind(obj) != "Pod" and owners.find_uncollectable_owners(snapshot, obj):
         return False
     named = (ref.get("apiVersion", ""), ref.get("kind", ""), meta.namespace(obj), ref.get("name", ""))
     uid = snapshot.cached(("reporting owner", named), lambda: _reporting_owner_uid(snapshot, *named))
@@ -213,6 +231,30 @@ def _reporting_owner_uid(snapshot: Snapshot, api_version: str, kind: str, namesp
 
 
 def _diagnose(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...] = ()) -> RuleResult:
+    """Apply the rule of the object's kind, and then the rules for every kind. The rule for pods includes those."""
+    kind, verdict = object_kind(obj), _diagnose_by_kind(snapshot, obj, ancestors)
+    if kind == "Pod" or meta.is_deleting(obj):
+        return verdict
+    found = [*owners.find_uncollectable_owners(snapshot, obj), *needless_writes.find_needless_writes(snapshot, obj)]
+    if found:
+        summary = verdict.summary if verdict.is_checked else "it exists"
+        sounds_healthy = verdict.sounds_healthy or not verdict.findings
+        return RuleResult(summary, [*found, *verdict.findings], sounds_healthy=sounds_healthy)
+    # An Ingress's rule knows which of its controller's warnings outlast their cause.
+    return verdict if kind == "Ingress" else warnings.reconcile_with_warning(snapshot, obj, verdict)
+
+
+def _diagnose_node(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
+    """Diagnose a node. If it is cordoned, whatever blocks its drain replaces the advice to uncordon it."""
+    verdict = node.diagnose_node(snapshot, obj)
+    is_cordoned = any(each.reason is FindingReason.SUSPENDED for each in verdict.findings)
+    if not is_cordoned or not (blockers := disruption.find_drain_blockers(snapshot, meta.name(obj))):
+        return verdict
+    others = [each for each in verdict.findings if each.reason is not FindingReason.SUSPENDED]
+    return RuleResult("it is cordoned, and cannot be drained", [*others, *blockers])
+
+
+def _diagnose_by_kind(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...]) -> RuleResult:
     kind = object_kind(obj)
     if meta.is_deleting(obj) and kind != "Pod":
         own, below = (
@@ -221,6 +263,8 @@ def _diagnose(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...] = 
         )
         kept = [each for each in own if not below or each.reason is not FindingReason.IN_PROGRESS]
         return RuleResult(deletion.summarize_deletion(snapshot, obj), [*below, *kept])
+    if kind == "Node":
+        return _diagnose_node(snapshot, obj)
     if kind in RULES_BY_KIND:
         return RULES_BY_KIND[kind](snapshot, obj)
     if kind == "ConfigMap" and dns.is_corefile(obj):

@@ -25,8 +25,9 @@ from argosy.objects.types import JsonObject
 from argosy.why import diagnosis
 from argosy.why.explanation import Explanation
 from argosy.why.readers import ApiReader
+from argosy.why.rules.any_kind.needless_writes import needs_earlier_version
 from argosy.why.rules.phrases import format_kind_name, format_list, format_object_name
-from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, Snapshot, object_kind, qualified_kind
+from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, Snapshot, VersionsKey, object_kind, qualified_kind
 
 if TYPE_CHECKING:
     from argosy.client import Client
@@ -38,6 +39,9 @@ MAX_ROUNDS: Final = 12
 MAX_CALLS: Final = 16
 """The limit on concurrent requests."""
 MAX_LOGS: Final = 40
+MAX_HISTORIES: Final = 20
+"""The number of objects whose earlier versions are read. The most recently written ones are chosen."""
+MAX_VERSIONS: Final = 8
 MAX_SINGLE: Final = 8
 """Above this many lookups of one kind in one namespace, a single list request replaces them."""
 _WITH_DATA: Final = ("Secret", "ConfigMap")
@@ -125,8 +129,10 @@ class _SnapshotFetcher:
         self._resources: dict[str, discovery.ApiResource] = {}
         self._objects: dict[tuple[str, str], JsonObject] = {}
         self._logs: dict[LogKey, list[str]] = {}
+        self._versions: dict[VersionsKey, list[JsonObject]] = {}
+        self._served: discovery.Discovery | None = None
         self._complete: set[ObjectLookup] = set()
-        self._tried: set[ObjectLookup | LogKey] = set()
+        self._tried: set[ObjectLookup | LogKey | VersionsKey] = set()
         self.gaps: dict[str, list[str]] = {}
         """The failed lookups, grouped by the reason for the failure."""
 
@@ -136,7 +142,8 @@ class _SnapshotFetcher:
     async def run(self, diagnose: Callable[[Snapshot], T]) -> T:
         try:
             async with asyncio.timeout_at(self._end_s):
-                for each in reversed((await discovery.discover(self._client)).resources):
+                self._served = await discovery.discover_all_versions(self._client)
+                for each in reversed(discovery.keep_preferred_versions(self._served).resources):
                     self._resources[qualified_kind(each.api_version, each.kind)] = each
         except (ApiError, TimeoutError) as error:
             self._record_failure("anything", error)
@@ -154,7 +161,10 @@ class _SnapshotFetcher:
             else:
                 room = max(0, MAX_LOGS - sum(isinstance(each, LogKey) for each in self._tried))
                 self._tried.update(logs := [each for each in wanted if isinstance(each, LogKey)])
-                await asyncio.gather(*map(self._fetch_log, logs[:room]))
+                self._tried.update(histories := [each for each in wanted if isinstance(each, VersionsKey)])
+                await asyncio.gather(
+                    *map(self._fetch_log, logs[:room]), *map(self._fetch_versions, self._choose_histories(histories))
+                )
         return diagnose(self.snapshot())
 
     def snapshot(self) -> Snapshot:
@@ -166,6 +176,8 @@ class _SnapshotFetcher:
             cluster=self._cluster,
             context=self._context,
             kubeconfig=self._kubeconfig,
+            served=self._served,
+            versions=self._versions,
         )
 
     def _merge_lookups(self, lookups: list[ObjectLookup]) -> Iterable[ObjectLookup]:
@@ -212,6 +224,26 @@ class _SnapshotFetcher:
             else:
                 # Keep the first version, so that it matches the logs and events fetched for it.
                 self._objects.setdefault(key, item)
+
+    def _choose_histories(self, keys: list[VersionsKey]) -> list[JsonObject]:
+        found = (self._objects.get((kind, f"{space}/{name}" if space else name)) for kind, space, name in keys)
+        newest = sorted(filter(None, found), key=lambda obj: meta.resource_version(obj).zfill(20), reverse=True)
+        return newest[: max(0, MAX_HISTORIES - len(self._versions))]
+
+    async def _fetch_versions(self, obj: JsonObject) -> None:
+        kind = object_kind(obj)
+        versions = self._versions[VersionsKey(kind, meta.namespace(obj), meta.name(obj))] = [obj]
+        try:
+            async with asyncio.timeout_at(self._end_s), self._calls:
+                while len(versions) < MAX_VERSIONS and needs_earlier_version(versions):
+                    previous = await self._reader.fetch_previous_version(self._resources[kind], versions[-1])
+                    if previous is None:
+                        return
+                    versions.append(previous)
+        except (ApiError, TimeoutError) as error:
+            # A compacted history shows that nobody keeps writing, and an aggregated API may keep none.
+            if isinstance(error, TimeoutError) or error.code in (401, 403, 429, 503, 504):
+                self._record_failure(f"the earlier versions of {format_object_name(obj)}", error)
 
     async def _fetch_log(self, key: LogKey) -> None:
         end_s = min(self._end_s, asyncio.get_running_loop().time() + min(LOG_TIMEOUT_S, self._timeout_s / 2))

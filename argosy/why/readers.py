@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from argosy.objects import names
+from argosy.objects import meta, names
 from argosy.objects.types import JsonObject
 from argosy.why.rules.container import SHOWN_LOG_LINES
 from argosy.why.snapshot import LogKey, ObjectLookup
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 TAIL_LINES: Final = 2 * SHOWN_LOG_LINES
 """Twice the number of lines shown, because blank lines are dropped."""
 MAX_LOG_BYTES: Final = 256 << 10
+PAGE_SIZE: Final = 500
 
 
 class ApiReader:
@@ -39,6 +40,24 @@ class ApiReader:
             return [await resource.get(lookup.name, namespace=namespace)]
         resource = resource.metadata_only() if metadata_only else resource
         return (await resource.list(namespace=namespace, labels=lookup.labels, fields=lookup.fields)).items
+
+    async def fetch_previous_version(self, api_resource: ApiResource, obj: JsonObject) -> JsonObject | None:
+        """Return an object as it was before its last write, or None if that write created it.
+
+        Raises ApiError 410 if etcd has compacted that revision.
+        """
+        revision = meta.resource_version(obj)
+        if not revision.isdecimal() or int(revision) <= 1:
+            return None
+        resource = self._client.resource(api_resource.group, api_resource.version, api_resource.plural)
+        # With a limit, a list is served at exactly the given resourceVersion.
+        listed = await resource.list(
+            namespace=meta.namespace(obj),
+            fields={"metadata.name": meta.name(obj)},
+            resource_version=str(int(revision) - 1),
+            limit=PAGE_SIZE,
+        )
+        return next(iter(listed.items), None)
 
     async def fetch_log_tail(self, key: LogKey) -> list[str]:
         """Return the last lines of a container's log."""

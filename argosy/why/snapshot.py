@@ -15,7 +15,9 @@ from functools import cached_property
 from itertools import chain
 from typing import Any, Final, NamedTuple, TypeVar
 
+from argosy import discovery
 from argosy.base import well_known
+from argosy.kinds import BUILTIN_KINDS
 from argosy.objects import durations, meta
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.selectors import Operator, Selector
@@ -25,7 +27,10 @@ from argosy.scheduling import resources
 from argosy.why.names import NameIndex
 
 ALL_KINDS: Final = "*"
-_BUILT_IN_GROUPS: Final = ("", "apps", "batch", "autoscaling", "policy")
+_UNQUALIFIED_GROUPS: Final = frozenset(
+    (*(each.group for each in BUILTIN_KINDS), "events.k8s.io", "gateway.networking.k8s.io", "snapshot.storage.k8s.io")
+)
+"""The built-in API groups, and those whose kinds the rules treat as built in."""
 T = TypeVar("T")
 
 
@@ -36,6 +41,14 @@ class LogKey(NamedTuple):
     pod: str
     container: str
     previous: bool = False
+
+
+class VersionsKey(NamedTuple):
+    """Identifies the earlier versions of an object."""
+
+    kind: str
+    namespace: str
+    name: str
 
 
 class ObjectLookup(NamedTuple):
@@ -51,7 +64,7 @@ class ObjectLookup(NamedTuple):
 def qualified_kind(api_version: str, kind: str) -> str:
     """Return `Service` for a built-in kind, or a name like `Service.serving.knative.dev` for any other."""
     group = api_version.rpartition("/")[0]
-    return kind if group in _BUILT_IN_GROUPS or group.endswith(".k8s.io") else f"{kind}.{group}"
+    return kind if group in _UNQUALIFIED_GROUPS else f"{kind}.{group}"
 
 
 def object_kind(obj: JsonObject) -> str:
@@ -82,7 +95,8 @@ class Snapshot:
     """A cluster's objects, core/v1 events and container log tails at `now`, which is in Unix seconds.
 
     Each object needs `apiVersion` and `kind`. `complete` lists the kinds (`ConfigMap`) or lookups for which `objects`
-    holds every match; the default is every kind in `objects`. `cluster`, `context` and `kubeconfig` go into suggested
+    holds every match; the default is every kind in `objects`. `served` has every version of every resource, and
+    `versions` has objects' recent versions, newest first. `cluster`, `context` and `kubeconfig` go into suggested
     commands.
     """
 
@@ -97,11 +111,15 @@ class Snapshot:
         cluster: str = well_known.DEFAULT_CLUSTER_NAME,
         context: str = "",
         kubeconfig: str = "",
+        served: discovery.Discovery | None = None,
+        versions: Mapping[VersionsKey, Sequence[JsonObject]] | None = None,
     ) -> None:
         self.now = now
-        self.missing_lookups: dict[ObjectLookup | LogKey, None] = {}
+        self.missing_lookups: dict[ObjectLookup | LogKey | VersionsKey, None] = {}
         """The lookups and logs that rules requested but the snapshot lacks, in request order."""
         self._logs = {} if logs is None else logs
+        self._versions = {} if versions is None else versions
+        self.served = served
         self._cluster = cluster
         self._flags = ["--context", context] * bool(context) + ["--kubeconfig", kubeconfig] * bool(kubeconfig)
         self._objects: dict[tuple[str, str], dict[str, JsonObject]] = defaultdict(dict)
@@ -309,6 +327,33 @@ class Snapshot:
             found,
             key=lambda event: (to_unix_seconds(last_event_timestamp(event)), meta.resource_version(event).zfill(20)),
         )
+
+    def events_with_reason(self, namespace: str, reason: str) -> list[JsonObject]:
+        """Return the events with this reason about any object in a namespace, or in all if it is empty."""
+        self.has_fetched("Event", namespace, fields=_field("reason", reason))
+        return self.cached(
+            ("events", namespace, reason),
+            lambda: [
+                event
+                for (_, inside, _), events in self._events.items()
+                for event in events
+                if event.get("reason") == reason and namespace in ("", inside)
+            ],
+        )
+
+    def served_versions(self, group: str, kind: str) -> Mapping[str, discovery.ApiResource] | None:
+        """Return the resources that serve a kind, by version, or None if discovery cannot tell."""
+        served = self.served
+        if served is None or any(each.rpartition("/")[0] == group for each in served.stale):
+            return None
+        return self.cached(("served kinds",), lambda: discovery.index_by_kind(served)).get((group, kind), {})
+
+    def versions_of(self, obj: JsonObject) -> Sequence[JsonObject]:
+        """Return an object's recent versions, newest first. If they were not fetched yet, request them."""
+        key = VersionsKey(object_kind(obj), meta.namespace(obj), meta.name(obj))
+        if key not in self._versions:
+            self.missing_lookups[key] = None
+        return self._versions.get(key, ())
 
     def log_tail(self, pod: JsonObject, container: str, *, previous: bool = False) -> Sequence[str] | None:
         """Return the last lines of a container's log. If they were not fetched yet, request them and return None."""

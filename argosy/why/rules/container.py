@@ -9,6 +9,8 @@ from typing import Final
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules import start_errors
+from argosy.why.rules.any_kind import warnings
 from argosy.why.rules.phrases import format_object_name, kubectl_command, pluralize, suggest_spec_change
 from argosy.why.snapshot import Snapshot, last_event_timestamp, to_unix_seconds
 
@@ -27,8 +29,6 @@ _EXIT_CODES: Final = {
     143: "terminated, SIGTERM",
 }
 _SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
-_NO_CAPABILITY: Final = ("capset: ", "unable to apply caps")
-"""The errors that crun and runc report for an unavailable capability."""
 _RUNTIME_PREAMBLE: Final = re.compile(r"^.*(?:OCI runtime \w+ failed|unable to start container process): ")
 _NO_LOG: Final = "its log is empty"
 _NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
@@ -111,16 +111,9 @@ class ContainerDiagnoser:
         message = str(termination.get("message") or "")
         if termination.get("reason") in _NOT_STARTED:
             runtime_error = _RUNTIME_PREAMBLE.sub("", message).removesuffix(": unknown")
-            advice = "fix its command, or use an image that contains the command"
-            if any(words in message for words in _NO_CAPABILITY):
-                advice = (
-                    "the node's host lacks a capability that the container adds: remove the capability, or "
-                    "make the container privileged"
-                )
+            cause, detail, advice = start_errors.explain_start_error(snapshot, pod, self.spec, runtime_error)
             next_step = suggest_spec_change(snapshot, pod, advice)
-            return self.build_finding(
-                FindingReason.CANNOT_START, "cannot be started", [runtime_error, state], next_step
-            )
+            return self.build_finding(FindingReason.CANNOT_START, cause, [detail, runtime_error, state], next_step)
         if termination.get("reason") == "OOMKilled":
             return self._out_of_memory([f"it terminated with {describe_exit(termination)}", state, *self._logs()])
         for probe in ("liveness", "startup"):
@@ -155,6 +148,34 @@ class ContainerDiagnoser:
         evidence = [f"it has been running for {since}", self._probe_text(probe), *self._logs()]
         cause = f"is running, but has not passed its {probe} probe yet"
         return self.build_finding(FindingReason.IN_PROGRESS, cause, evidence, follow)
+
+    def find_unknown_sub_paths(self) -> list[Finding]:
+        """Return a finding for each subPath that names no key of its ConfigMap. Not everyone may read Secrets."""
+        mounts = self.spec.get("volumeMounts") or ()
+        return [
+            self.build_finding(
+                FindingReason.MISSING, cause, [evidence], suggest_spec_change(self.snapshot, self.pod, advice)
+            )
+            for cause, evidence, advice in start_errors.find_unknown_sub_paths(
+                self.snapshot, self.pod, mounts, ("ConfigMap",)
+            )
+        ]
+
+    def find_hidden_problems(self) -> list[Finding]:
+        """Return the problems that do not show in the status of a running container."""
+        running = get_container_state(self.status, "running")
+        if running is None:
+            return []
+        found = self.find_unknown_sub_paths()
+        for event in reversed(self._events("Unhealthy") if self.spec.get("livenessProbe") else ()):
+            message = str(event.get("message"))
+            is_of_this_run = to_unix_seconds(last_event_timestamp(event)) >= to_unix_seconds(running.get("startedAt"))
+            if is_of_this_run and "Liveness probe errored" in message and warnings.is_recent(self.snapshot, event):
+                cause = "has a liveness probe that cannot run, so it is never restarted if it hangs"
+                next_step = suggest_spec_change(self.snapshot, self.pod, "fix its livenessProbe")
+                evidence = [self._probe_text("liveness"), message]
+                return [*found, self.build_finding(FindingReason.PROBE, cause, evidence, next_step)]
+        return found
 
     def _out_of_memory(self, evidence: list[str]) -> Finding:
         limit = ((self.spec.get("resources") or {}).get("limits") or {}).get("memory")

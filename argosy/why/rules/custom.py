@@ -12,6 +12,7 @@ from typing import Final
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules.any_kind import warnings
 from argosy.why.rules.phrases import RuleResult, format_list, format_object_name, kubectl_command
 from argosy.why.snapshot import Snapshot, object_kind
 
@@ -22,7 +23,7 @@ _GOOD: Final = (
 """The suffixes of condition types that should be True."""
 _BAD: Final = (
     *("Failed", "Failure", "Error", "Degraded", "Stalled", "Denied", "Invalid", "NotReady", "Unhealthy"),
-    *("Unavailable", "Conflicted"),
+    *("Unavailable", "Conflicted", "Unsupported", "Missing", "NotFound", "Held", "Blocked", "Stuck", "Fallback"),
 )
 """The suffixes of condition types that should not be True."""
 _GOOD_PHASES: Final = ("active", "available", "bound", "completed", "healthy", "ready", "running", "succeeded")
@@ -104,13 +105,7 @@ def _without_status(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
     """
     events = snapshot.events_for(obj)
     if events and events[-1].get("type") == "Warning":
-        evidence = (str(events[-1].get("message") or ""),)
-        next_step = "see all its events", kubectl_command(snapshot, "describe", obj)
-        cause = f"its last event is a warning: {events[-1].get('reason')}"
-        return RuleResult(
-            "it has no status",
-            [Finding(FindingReason.CONDITION, format_object_name(obj), cause, evidence, *next_step)],
-        )
+        return RuleResult("it has no status", [warnings.explain_warning(snapshot, obj, events[-1])])
     if not _has_status_subresource(snapshot, obj):
         return RuleResult("it exists, but it has no status to check", is_checked=False)
     evidence = (f"it was created {snapshot.format_age(meta.metadata(obj).get('creationTimestamp'))} ago",)

@@ -94,6 +94,13 @@ def suggest_names(name: str, names: Sequence[str]) -> str:
     return f"available: {format_list(names)}" if names else ""
 
 
+def describe_similar_kinds(snapshot: Snapshot, kind: str) -> str:
+    """Return a line of evidence for a kind that was not found: where the cluster serves one of that name."""
+    served = snapshot.served.resources if snapshot.served else ()
+    similar = [f"{each.kind} in {each.api_version}" for each in served if each.is_called(kind)]
+    return f"the cluster serves {format_list(similar)}" if similar else f"the cluster has no kind {kind}"
+
+
 def last_event_message(snapshot: Snapshot, obj: JsonObject, *reasons: str) -> str:
     """Return the message of the object's newest event with one of these reasons, or an empty string."""
     events = snapshot.events_for(obj, *reasons)

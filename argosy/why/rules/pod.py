@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from typing import Final
@@ -22,6 +21,7 @@ from argosy.why.rules import (
     placement,
     pvc,
     rbac,
+    ready_pod,
     references,
 )
 from argosy.why.rules.container import (
@@ -31,7 +31,7 @@ from argosy.why.rules.container import (
     get_container_state,
     problem_termination,
 )
-from argosy.why.rules.networking import dns, pod_network, policies
+from argosy.why.rules.networking import dns, names, pod_network, policies
 from argosy.why.rules.phrases import (
     RuleResult,
     format_list,
@@ -44,11 +44,6 @@ from argosy.why.snapshot import Snapshot, to_unix_seconds
 
 SLOW_START_S: Final = 300.0
 """After this long, a pod that is not ready is no longer described as starting."""
-_DNS_ERROR: Final = re.compile(
-    r"no such host|bad address|name or service not known|name resolution|resolve host|getaddrinfo|UnknownHost"
-    r"|NXDOMAIN|SERVFAIL|no servers could be reached|lookup \S+.*(?:timeout|refused|misbehaving)",
-    re.IGNORECASE,
-)
 _NOT_YET: Final = ("", "ContainerCreating", "PodInitializing")
 _MOUNT: Final = ("FailedMount", "FailedMapVolume")
 _SANDBOX: Final = ("FailedPrepareDynamicResources", "FailedCreatePodSandBox")
@@ -113,19 +108,28 @@ def diagnose_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
         summary += f", {ready} of {pluralize(total, 'container')} ready" if phase == "Running" else ""
         return RuleResult(summary, _findings(snapshot, pod))
     if phase == "Succeeded":
-        return RuleResult("it completed successfully")
+        return RuleResult("it completed successfully", _findings(snapshot, pod), sounds_healthy=True)
     summary += " and ready"
     for each in _statuses(pod):
         if ended := get_container_state(each, "terminated", "lastState"):
             ago = snapshot.format_age(ended.get("finishedAt"))
             summary += f"; container {each.get('name')} was restarted {ago} ago after {describe_exit(ended)}"
     summary = "; ".join(filter(None, [summary, policies.describe_egress_limits(snapshot, pod)]))
-    return RuleResult(summary, pod_network.diagnose_pod_connectivity(snapshot, [pod]), sounds_healthy=True)
+    found = _findings(snapshot, pod)
+    if names.uses_node_dns(pod) and not found:
+        logs = [snapshot.log_tail(pod, each["name"]) or () for each in meta.spec(pod)["containers"]]
+        found = names.find_wrong_dns_policy(snapshot, pod, [line for log in logs for line in log])
+        summary += (
+            "" if found else "; with hostNetwork, it resolves no Services without dnsPolicy ClusterFirstWithHostNet"
+        )
+    return RuleResult(summary, [*pod_network.diagnose_pod_connectivity(snapshot, [pod]), *found], sounds_healthy=True)
 
 
 def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     if component_pods.is_component_pod(pod):
         return list(component.diagnose_component_pod(snapshot, pod).findings)
+    if is_healthy(pod, snapshot.now):
+        return ready_pod.find_hidden_problems(snapshot, pod)
     status, node_name = meta.status(pod), meta.spec(pod).get("nodeName", "")
     if (
         not is_finished(pod)
@@ -165,14 +169,20 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
             snapshot, pod
         )
         found = [replace(each, evidence=(*each.evidence, limit)) if each is suspects[0] else each for each in found]
-        logged = _find_logged_causes(snapshot, pod, [line for each in suspects for line in each.evidence])
+        logged = _find_logged_causes(snapshot, pod, suspects)
+        logged += [finding for each in containers for finding in each.find_unknown_sub_paths()]
         found = [*pod_network.diagnose_pod_connectivity(snapshot, [pod]), *logged, *found]
     return [*found, *_find_lingering_sidecars(snapshot, pod)] or [_fallback_finding(snapshot, pod)]
 
 
-def _find_logged_causes(snapshot: Snapshot, pod: JsonObject, lines: list[str]) -> list[Finding]:
-    """Return the problems of DNS and RBAC that a failing container's log points to."""
-    of_dns = dns.find_dns_problems(snapshot) if any(map(_DNS_ERROR.search, lines)) else []
+def _find_logged_causes(snapshot: Snapshot, pod: JsonObject, suspects: list[Finding]) -> list[Finding]:
+    """Return the problems of DNS and RBAC that the evidence about a pod's failing containers points to."""
+    lines = [line for each in suspects for line in each.evidence]
+    has_dns_error = any(map(names.DNS_ERROR.search, lines))
+    of_dns = dns.find_dns_problems(snapshot) if has_dns_error else []
+    of_dns = of_dns or names.find_wrong_dns_policy(snapshot, pod, lines)
+    if has_dns_error or any(each.reason is not FindingReason.IN_PROGRESS for each in suspects):
+        of_dns = of_dns or names.find_unpublished_peers(snapshot, pod, lines)
     return [*of_dns, *rbac.explain_forbidden_request(snapshot, pod, lines)]
 
 
@@ -334,11 +344,13 @@ def _problem_key(snapshot: Snapshot, pod: JsonObject) -> Hashable:
 
 
 def group_by_problem(snapshot: Snapshot, pods: Iterable[JsonObject]) -> list[list[JsonObject]]:
-    """Group the unhealthy pods by their problem."""
+    """Group the pods that have a problem by that problem."""
     groups: dict[Hashable, list[JsonObject]] = {}
     for pod in pods:
         if not is_healthy(pod, snapshot.now):
             groups.setdefault(_problem_key(snapshot, pod), []).append(pod)
+        elif hidden := ready_pod.find_hidden_problems(snapshot, pod):
+            groups.setdefault((meta.namespace(pod), *(each.cause for each in hidden)), []).append(pod)
     return sorted((sorted(group, key=meta.name) for group in groups.values()), key=lambda some: meta.key(some[0]))
 
 

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import ItemsView
+
 from argosy.base import component_pods
 from argosy.objects import conditions, meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import component, creation
 from argosy.why.rules import pod as pod_rules
+from argosy.why.rules.networking import names
 from argosy.why.rules.phrases import (
     RuleResult,
     format_labels,
+    format_list,
     format_object_name,
     kubectl_command,
     last_event_message,
     merge_patch_command,
     pluralize,
+    suggest_recreate,
 )
 from argosy.why.snapshot import Snapshot, object_kind
 
@@ -57,11 +62,53 @@ def _not_yet_reconciled(snapshot: Snapshot, workload: JsonObject) -> Finding:
     )
 
 
+def template_labels(workload: JsonObject) -> ItemsView[str, str]:
+    """Return the labels of a workload's pod template, as index keys."""
+    return meta.labels(meta.spec(workload).get("template") or {}).items()
+
+
+def _find_overlap(snapshot: Snapshot, workload: JsonObject) -> list[Finding]:
+    """Return a finding if a workload's selector also matches the pods of another workload of its kind."""
+    kind, namespace, given = (
+        object_kind(workload),
+        meta.namespace(workload),
+        meta.spec(workload).get("selector") or {},
+    )
+    if kind not in ("Deployment", "StatefulSet", "DaemonSet"):
+        return []
+    by_label, selector = snapshot.index(kind, namespace, template_labels), selectors.from_label_selector(given)
+    choices = [by_label.get(label, []) for label in (given.get("matchLabels") or {}).items()]
+    others = [
+        format_object_name(each)
+        for each in min(choices, key=len, default=snapshot.list_objects(kind, namespace))
+        if meta.name(each) != meta.name(workload) and selector.matches(dict(template_labels(each)))
+    ]
+    if not others:
+        return []
+    cause = f"its selector {selector} also matches the pods of {format_list(others)}"
+    evidence = ("whatever uses that selector, such as an HPA or `kubectl logs`, mixes up their pods",)
+    next_step = suggest_recreate(snapshot, workload, "add a label of its own to its selector and its template")
+    return [Finding(FindingReason.SELECTOR, format_object_name(workload), cause, evidence, *next_step)]
+
+
 def diagnose_workload(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
     """Diagnose a workload that keeps a number of pods running."""
-    kind, status, labels = object_kind(workload), meta.status(workload), _labels(workload)
-    if component_pods.is_component_workload(kind, workload):
+    if component_pods.is_component_workload(object_kind(workload), workload):
         return component.diagnose_component_workload(snapshot, meta.name(workload))
+    result = _diagnose_replicas(snapshot, workload)
+    # These mistakes do not keep pods from starting, so they must not push aside one that does.
+    has_dns_error = any(names.DNS_ERROR.search(line) for each in result.findings for line in each.evidence)
+    if not has_dns_error and any(each.reason is not FindingReason.IN_PROGRESS for each in result.findings):
+        return result
+    found = _find_overlap(snapshot, workload)
+    if object_kind(workload) == "StatefulSet":
+        found += names.find_wrong_service_name(snapshot, workload)
+    sounds_healthy = result.sounds_healthy or not result.findings
+    return result._replace(findings=[*found, *result.findings], sounds_healthy=sounds_healthy)
+
+
+def _diagnose_replicas(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
+    kind, status, labels = object_kind(workload), meta.status(workload), _labels(workload)
     creators = snapshot.owned_by(workload, "ReplicaSet", labels) if kind == "Deployment" else [workload]
     pods = [pod for each in creators for pod in snapshot.owned_by(each, "Pod", labels)]
     is_daemon = kind == "DaemonSet"
@@ -182,7 +229,7 @@ def diagnose_job(snapshot: Snapshot, job: JsonObject) -> RuleResult:
     live = [pod for pod in pods if not pod_rules.is_finished(pod)]
     summary = f"{len(live)} active, {status.get('succeeded', 0)} succeeded, {status.get('failed', 0)} failed"
     is_running = bool(live) and all(pod_rules.is_healthy(pod, snapshot.now) for pod in live)
-    found = [] if is_running else pod_rules.diagnose_pods(snapshot, pods)
+    found = pod_rules.diagnose_pods(snapshot, live if is_running else pods)
     if not live:
         found = [*_create_failures(snapshot, job, [job]), *found]
     return RuleResult(summary, found if found or status.get("startTime") else [_not_yet_reconciled(snapshot, job)])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from argosy.kinds.networking.ingress_ownership import CONTROLLER_NAME, LEGACY_CLASS_NAME
@@ -9,6 +10,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import pod as pod_rules
+from argosy.why.rules.any_kind import warnings
 from argosy.why.rules.networking import service as service_rules
 from argosy.why.rules.networking.alb_actions import ACTION_PORT, diagnose_action
 from argosy.why.rules.networking.ingress_controllers import Controller, class_name, find_class, find_controller
@@ -34,19 +36,19 @@ def diagnose_ingress(snapshot: Snapshot, ingress: JsonObject) -> RuleResult:
     addresses = [each.get("ip") or each.get("hostname") for each in entries]
     controller = find_controller(snapshot, ingress)
     found, unchecked = _diagnose_backends(snapshot, ingress, controller)
+    reported = (_rejections if controller is Controller.ARGOSY else _last_warning)(snapshot, ingress)
     if not addresses:
         if controller in (Controller.TRAEFIK, Controller.UNKNOWN) and (class_ := find_class(snapshot, ingress)):
             name = meta.spec(class_).get("controller")
             unchecked.insert(0, f"its controller {name} may not be running, or may not publish addresses")
         else:
-            found.insert(0, _no_address_finding(snapshot, ingress))
+            found = [*_explain_no_address(snapshot, ingress, has_warning=bool(reported)), *found]
     certificates = [] if controller is Controller.ALB else _certificates(snapshot, ingress)
     if controller is Controller.UNKNOWN:
         unchecked += [f"{each.cause}, but its controller may find the certificate elsewhere" for each in certificates]
     else:
         found += certificates
-    is_foreign = controller not in (Controller.ARGOSY, Controller.NONE)
-    found += _last_warning(snapshot, ingress) if is_foreign else _rejections(snapshot, ingress)
+    found += reported
     summary = f"its address is {format_list(addresses)}" if addresses else "it has no address"
     if unchecked and not found:
         return RuleResult("; ".join([summary, *unchecked]), is_checked=False)
@@ -239,26 +241,33 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
     return found
 
 
-def _last_change_s(ingress: JsonObject) -> float:
-    writes = [each for each in meta.metadata(ingress).get("managedFields") or () if not each.get("subresource")]
-    return max((to_unix_seconds(each.get("time")) for each in writes), default=0.0)
-
-
 def _last_warning(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
     """Report the latest Event since the Ingress changed if it is a warning. Each controller has its own reasons."""
     events = snapshot.events_for(ingress)
     last = events[-1] if events else {}
-    if last.get("type") != "Warning" or to_unix_seconds(last_event_timestamp(last)) < _last_change_s(ingress):
+    if last.get("type") != "Warning" or to_unix_seconds(last_event_timestamp(last)) < warnings.last_change_s(ingress):
         return []
-    cause = f"its last event is a warning: {last.get('reason')}"
-    evidence = (str(last.get("message") or ""),)
-    next_step = "see all its events", kubectl_command(snapshot, "describe", ingress)
-    return [Finding(FindingReason.REFUSED, format_object_name(ingress), cause, evidence, *next_step)]
+    return [replace(warnings.explain_warning(snapshot, ingress, last), reason=FindingReason.REFUSED)]
+
+
+def _explain_no_address(snapshot: Snapshot, ingress: JsonObject, *, has_warning: bool) -> list[Finding]:
+    """Explain why an Ingress has no address, without denying a controller that has reported on it."""
+    finding = _no_address_finding(snapshot, ingress)
+    if finding.reason is not FindingReason.NO_CONTROLLER:
+        return [finding]
+    if has_warning:
+        return []
+    if recent := [each for each in snapshot.events_for(ingress) if warnings.is_recent(snapshot, each)]:
+        evidence = (f"its last event is {recent[-1].get('reason')}: {recent[-1].get('message')}",)
+        next_step = "see all its events", kubectl_command(snapshot, "describe", ingress)
+        cause = "its controller has not given it an address yet"
+        return [Finding(FindingReason.IN_PROGRESS, finding.subject, cause, evidence, *next_step)]
+    return [finding]
 
 
 def _rejections(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
     """Return what Argosy's controller has rejected since the Ingress was last changed."""
-    changed_s = _last_change_s(ingress)
+    changed_s = warnings.last_change_s(ingress)
     messages = [
         str(each.get("message"))
         for each in snapshot.events_for(ingress, "Rejected")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, ItemsView, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import partial
 from typing import Final, TypeVar
 
@@ -13,7 +13,7 @@ from argosy.why.explanation import Finding, FindingReason
 from argosy.why.names import NameIndex
 from argosy.why.rules import pod as pod_rules
 from argosy.why.rules import workload
-from argosy.why.rules.networking import dns, pod_network
+from argosy.why.rules.networking import dns, names, pod_network
 from argosy.why.rules.networking.policies import PortIngressPolicy
 from argosy.why.rules.phrases import (
     RuleResult,
@@ -94,6 +94,8 @@ def diagnose_service(snapshot: Snapshot, service: JsonObject) -> RuleResult:
     """Diagnose a Service by its selected pods and their readiness, its ports, its address and NetworkPolicies."""
     spec = meta.spec(service)
     if spec.get("type") == "ExternalName":
+        if wrong := names.find_wrong_external_name(snapshot, service):
+            return RuleResult("its name does not resolve", wrong)
         return RuleResult(f"it is an alias for {spec.get('externalName')}, which is not probed", is_checked=False)
     if meta.key(service) == "default/kubernetes":
         return RuleResult("it is the API server's own Service")
@@ -115,6 +117,7 @@ def diagnose_service(snapshot: Snapshot, service: JsonObject) -> RuleResult:
     )
     summary = f"{len(ready)} of {pluralize(len(pods), 'backend pod')} ready"
     found = [*_wrong_ports(snapshot, service, ready or pods), *_no_address(snapshot, service)]
+    found = found or _find_strangers(snapshot, service, pods)
     port_policies = [ingress_policy_for_port(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
     found += [closed for each in port_policies if (closed := each.find_blocked_port(service))]
     found += _cached_per_selector(
@@ -219,8 +222,20 @@ def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]
     return found
 
 
-def _template_labels(obj: JsonObject) -> ItemsView[str, str]:
-    return meta.labels(meta.spec(obj).get("template") or {}).items()
+def _find_strangers(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]) -> list[Finding]:
+    """Return a finding if a Service also selects pods that have none of its named ports, and so get no traffic."""
+    ports = meta.spec(service).get("ports") or ()
+    if not ports or any(isinstance(_target(each), int) for each in ports):
+        return []
+    for pod in _cached_per_selector(snapshot, service, "distinct of all", lambda: _with_distinct_ports(pods)):
+        if not meta.is_deleting(pod) and not any(_is_served(pod, each) for each in ports):
+            cause = f"it also selects {format_object_name(pod)}, which has no port {format_list(map(_target, ports))}"
+            next_step = (
+                "narrow its selector, or name the port in that pod",
+                kubectl_command(snapshot, "edit", service),
+            )
+            return [Finding(FindingReason.SELECTOR, format_object_name(service), cause, (), *next_step)]
+    return []
 
 
 def _workloads_with(snapshot: Snapshot, namespace: str, selector: Mapping[str, str]) -> Iterator[JsonObject]:
@@ -229,7 +244,7 @@ def _workloads_with(snapshot: Snapshot, namespace: str, selector: Mapping[str, s
     For speed, only the selector's least common label is checked, so the caller must check the other labels.
     """
     for kind in _WORKLOADS:
-        by_label = snapshot.index(kind, namespace, _template_labels)
+        by_label = snapshot.index(kind, namespace, workload.template_labels)
         yield from min((by_label.get(label, []) for label in selector.items()), key=len)
 
 
@@ -243,7 +258,7 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
         )
         return [Finding(FindingReason.NO_ENDPOINTS, format_object_name(service), cause, (), *next_step)]
     for each in _workloads_with(snapshot, namespace, selector):
-        if selector.items() <= _template_labels(each):
+        if selector.items() <= workload.template_labels(each):
             if meta.spec(each).get("replicas") != 0:
                 verdict = snapshot.cached(
                     ("workload", format_object_name(each), namespace),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.discovery import ApiResource, Discovery
 from argosy.objects.times import rfc3339
 from argosy.why import Explanation, Snapshot, explain
 
@@ -17,7 +18,19 @@ VERSIONS = {
     **dict.fromkeys(("Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding"), "rbac.authorization.k8s.io/v1"),
     **dict.fromkeys(("GatewayClass", "Gateway", "HTTPRoute"), "gateway.networking.k8s.io/v1"),
     "Database": "example.com/v1",
+    "PodDisruptionBudget": "policy/v1",
+    "HorizontalPodAutoscaler": "autoscaling/v2",
+    "VerticalPodAutoscaler": "autoscaling.k8s.io/v1",
 }
+SERVED = Discovery(
+    (
+        ApiResource("", "v1", "configmaps", "ConfigMap", True, frozenset()),
+        ApiResource("", "v1", "nodes", "Node", False, frozenset()),
+        ApiResource("apps", "v1", "deployments", "Deployment", True, frozenset()),
+        ApiResource("apps", "v1", "replicasets", "ReplicaSet", True, frozenset()),
+    ),
+    stale=("down.example.com/v1",),
+)
 CLUSTER_SCOPED_KINDS = ("Node", "Namespace", "IngressClass", "PersistentVolume", *STORAGE_KINDS)
 CLUSTER_SCOPED_KINDS += ("ClusterRole", "ClusterRoleBinding", "GatewayClass", "ValidatingWebhookConfiguration")
 

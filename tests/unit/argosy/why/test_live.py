@@ -49,6 +49,8 @@ class FakeClient:
     calls: list[str] = field(default_factory=list)
     kind: str = ""
     is_outline: bool = False
+    earlier: list[dict] = field(default_factory=list)
+    """One object's earlier versions, oldest first. Any before them have been compacted."""
 
     async def _call(self, what: str, name: str = "") -> None:
         self.calls.append(f"{what} {name}".strip())
@@ -82,7 +84,15 @@ class FakeClient:
                 return meta.copy_object(each)
         raise errors.status_error(404, "NotFound", "not found")
 
-    async def list(self, namespace: str, labels: str, fields: str) -> ObjectList:
+    async def list(
+        self, namespace: str, labels: str = "", fields: str = "", resource_version: str = "", limit: int = 0
+    ) -> ObjectList:
+        if resource_version:
+            await self._call("version", resource_version)
+            then = [each for each in self.earlier if int(meta.resource_version(each)) <= int(resource_version)]
+            if not then:
+                raise errors.expired("too old resource version")
+            return ObjectList(then[-1:], resource_version)
         await self._call(self.kind, "outlines" if self.is_outline else labels or fields)
         found = [
             each for each in self.objects if each["kind"] == self.kind and namespace in ("", meta.namespace(each))
@@ -183,3 +193,28 @@ async def test_the_autoscalers_problems_are_shown_for_a_pending_pod_and_for_its_
         assert ("the provider is down" in str(await live.why(api, pending))) == bool(problem)
         found = await live.unwell(api, "kube-system")
         assert [each.findings[0].evidence for each in found] == ([(problem,)] if problem else [])
+
+
+@scene(virtual_time)
+async def test_writes_that_only_raise_the_generation_are_found_in_earlier_versions() -> None:
+    async def diagnose(*versions: tuple[int, str]) -> tuple[list[str], int]:
+        written = [
+            build_object(
+                "NetworkPolicy",
+                "deny",
+                metadata={"generation": generation, "resourceVersion": str(10 * at)},
+                spec={"podSelector": {"matchLabels": {"app": app}}},
+            )
+            for at, (generation, app) in enumerate(versions, 1)
+        ]
+        api = FakeClient(written[-1:], earlier=written[:-1])
+        told = await live.why(api, written[-1])
+        assert not told.gaps
+        return [each.reason for each in told.findings], sum(call.startswith("version") for call in api.calls)
+
+    assert await diagnose((1, "a"), (2, "a"), (3, "a"), (4, "a")) == (["needless_writes"], 2)
+    assert await diagnose((5, "a"), (6, "a"), (6, "a"), (7, "a")) == (["needless_writes"], 3)
+    assert await diagnose((1, "a"), (2, "a"), (3, "a"), (4, "b")) == ([], 1)
+    assert await diagnose((1, "a"), (2, "b"), (3, "b")) == ([], 2)
+    assert await diagnose((9, "a")) == ([], 1)
+    assert await diagnose((1, "a"), (2, "a")) == ([], 0)

@@ -107,7 +107,7 @@ def test_object_that_no_rule_can_judge_is_not_checked(obj: dict) -> None:
     assert " was not checked: " in str(explanation)
     snapshot = Snapshot([obj], now=NOW)
     assert unwell(snapshot) == []
-    assert list_unchecked(snapshot, "shop") == [explanation.subject] * (obj["kind"] == "Database")
+    assert list_unchecked(snapshot, "shop") == [explanation.subject] * (obj["kind"] != "ConfigMap")
 
 
 @pytest.mark.parametrize(

@@ -77,7 +77,7 @@ def test_failed_create_counts_until_a_pod_is_created(message: str, reason: Findi
     (finding,) = explain_first(set_, refused).findings
     assert (finding.reason, finding.evidence) == (reason, (evidence,))
     assert (
-        explain_first(set_, refused, event(set_, "SuccessfulCreate", "")).findings[0].reason
+        explain_first(set_, refused, event(set_, "SuccessfulCreate", "", type="Normal")).findings[0].reason
         is FindingReason.IN_PROGRESS
     )
 

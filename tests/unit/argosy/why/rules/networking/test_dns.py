@@ -41,7 +41,7 @@ def test_rejected_corefile_is_reported_until_it_is_reloaded() -> None:
     cause = ["the DNS server rejected the Corefile"]
     assert causes_of(explain_first(COREFILE, REJECTED)) == cause
     assert causes_of(explain_first(SERVICE, SLICE, COREFILE, REJECTED, lease(3))) == cause
-    assert explain_first(COREFILE, REJECTED, event(COREFILE, "Reloaded", "", age_s=1)).is_healthy
+    assert explain_first(COREFILE, REJECTED, event(COREFILE, "Reloaded", "", age_s=1, type="Normal")).is_healthy
 
 
 def test_dns_outage_is_the_cause_only_for_pods_that_fail_to_resolve_names() -> None:
