@@ -13,7 +13,7 @@ from argosy.base import lazy_names as _lazy_names
 TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
     from argosy.deploy.chaos.api import Chaos, Injected
-    from argosy.deploy.chaos.fault import Fault, FaultError, NoHitsWarning
+    from argosy.deploy.chaos.fault import Fault, FaultError, NoHitsWarning, ProbeSourceWarning
     from argosy.deploy.chaos.injected_api_fault import FaultNeverFired, InjectedApiFault
     from argosy.deploy.chaos.pods.api import PodChaos
     from argosy.deploy.chaos.pods.injected import InjectedPodFault
@@ -31,6 +31,7 @@ __all__ = [
     "NoHitsWarning",
     "PodChaos",
     "ProbeReport",
+    "ProbeSourceWarning",
     "Step",
     "TrafficProbe",
 ]
@@ -43,6 +44,7 @@ _lazy_names.install_lazy_attributes(
         "Fault": "argosy.deploy.chaos.fault",
         "FaultError": "argosy.deploy.chaos.fault",
         "NoHitsWarning": "argosy.deploy.chaos.fault",
+        "ProbeSourceWarning": "argosy.deploy.chaos.fault",
         "FaultNeverFired": "argosy.deploy.chaos.injected_api_fault",
         "InjectedApiFault": "argosy.deploy.chaos.injected_api_fault",
         "InjectedPodFault": "argosy.deploy.chaos.pods.injected",

@@ -24,19 +24,20 @@ RESULTS_PROPERTY: Final = "argosy_results"
 _NOTES: Final = "argosy_notes"
 
 
-def _keep_no_hits_a_warning(config: pytest.Config) -> None:
-    """Exempt `NoHitsWarning` from a general `error` filter, which would fail tests that passed before it existed."""
+def _keep_fault_warnings(config: pytest.Config) -> None:
+    """Exempt two warnings from a general `error` filter, which would fail tests that passed before they existed."""
     given = config.getoption("pythonwarnings", None) or []
     filters = [*sys.warnoptions, *config.getini("filterwarnings"), *given]
-    if any(each.startswith("e") for each in filters) and not any("NoHitsWarning" in each for each in filters):
-        config.option.pythonwarnings = [*given, "default::argosy.chaos.NoHitsWarning"]
+    if any(each.strip().startswith("e") for each in filters):
+        unnamed = [name for name in ("NoHitsWarning", "ProbeSourceWarning") if name not in "".join(filters)]
+        config.option.pythonwarnings = [*given, *(f"default::argosy.chaos.{name}" for name in unnamed)]
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Read the `--argosy-*` options, declare the markers, and register the plugins that the options need."""
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
     config.addinivalue_line("markers", "faults_may_lapse: a fault that lapses causes a warning instead of a failure")
-    _keep_no_hits_a_warning(config)
+    _keep_fault_warnings(config)
     yield_to_earlier_plugins(config)
     chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
     config.pluginmanager.register(SimulationPlugin(config))

@@ -128,11 +128,14 @@ class Chaos:
         """Start sending `rate` requests a second, and return once the first has completed.
 
         `target` is `service/NAME[:PORT][/PATH]`, `pod/NAME[:PORT][/PATH]`, or an http, https or tcp URL with a
-        Service's name or an IP address. `source` is a pod, a node or `host`; by default it is the first node.
+        Service's name or an IP address. `source` is a pod, a node or `host`; by default the probe stays on
+        a node that faults spare, and issues a `ProbeSourceWarning` when it stops if there was none.
         """
         self.before_component_fault()
         name = self._layout.name
-        return TrafficProbe(name, target, source=source, namespace=namespace, rate=rate, timeout_s=timeout_s)
+        return TrafficProbe(
+            name, target, source=source, namespace=namespace, rate=rate, timeout_s=timeout_s, warns=True
+        )
 
     def kill(self, *names: str, hold: bool = False, for_s: float = 0.0) -> Injected:
         """Kill processes, or all of a node's, with SIGKILL. With `hold` or `for_s`, they stay down until healed.

@@ -20,6 +20,10 @@ class NoHitsWarning(UserWarning):
     """A fault was healed without having affected any packet, DNS response, HTTP message or file operation."""
 
 
+class ProbeSourceWarning(UserWarning):
+    """A traffic probe found no node that faults spared, so its report may not be what other clients saw."""
+
+
 @dataclass(frozen=True)
 class Fault:
     """The description of a failure to inject into a cluster, such as a kill or a partition: its kind, targets,

@@ -217,7 +217,7 @@ class PodFaultManager:
         plan = _Plan()
         self._unseen_pods = {uid for uid in self._unseen_pods if uid not in self.workers}
         for fault in faults:
-            if self.is_over(fault) or pod_faults.effect_name(fault) == "kill":
+            if self.is_over(fault) or pod_faults.effect_name(fault) in ("kill", pod_faults.ENDPOINT_DELAY):
                 continue
             for subject in list_subjects(fault, self._node, PEERS_BY_NODE):
                 worker = self.workers.get(subject.pod_uid)

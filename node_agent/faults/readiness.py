@@ -22,7 +22,7 @@ def find_obstacle(
     """
     status = meta.status(fault)
     is_rejected = status.get("phase") == pod_faults.FAILED and not status.get("pods")
-    if is_rejected or pod_faults.effect_name(fault) in pod_faults.ONE_SHOT:
+    if is_rejected or pod_faults.effect_name(fault) in (*pod_faults.ONE_SHOT, pod_faults.ENDPOINT_DELAY):
         return ""
     node = meta.spec(pod)["nodeName"]
     uid = meta.uid(pod)

@@ -141,6 +141,11 @@ def dns_error(
     return {"dnsError": {"patterns": pattern or [], "action": "Random" if random else "Error"}}
 
 
+def endpoint_delay(by: pod_io.ByOption) -> JsonObject:
+    """Update pods' endpoints late, so that Services still send requests to a pod that has stopped."""
+    return {"endpointDelay": {"latency": by}}
+
+
 def cpu_stress(
     workers: Annotated[int, typer.Option(help="Number of busy processes.")] = 1,
     load: Annotated[int, typer.Option(help="Percentage of one CPU that each process tries to use.")] = 100,
@@ -164,7 +169,7 @@ def register(chaos: typer.Typer) -> None:
         ((kill_container,), (_on_containers,)),
         ((fail, pause, cpu_stress, memory_stress), (_on_containers, _lasting)),
         ((partition, delay, loss, bandwidth), (_on_network, _lasting)),
-        ((dns_error,), (_lasting,)),
+        ((dns_error, endpoint_delay), (_lasting,)),
         ((pod_io.io_delay, pod_io.io_error, pod_io.disk_full), (_on_containers, _lasting)),
         ((pod_io.http_delay, pod_io.http_abort, pod_io.http_status), (pod_io.on_http, _lasting)),
     )
@@ -239,7 +244,7 @@ def probe(
         ),
     ],
     source: Annotated[
-        str, typer.Option("--from", help="Pod or node to send from, or `host`. The default is the first node.")
+        str, typer.Option("--from", help="Pod or node to send from, or `host`. By default, a node that faults spare.")
     ] = "",
     for_: Annotated[str, typer.Option("--for", help="How long to send requests. Ctrl-C stops earlier.")] = "10s",
     rate: Annotated[float, typer.Option(help="Requests per second.")] = 10.0,

@@ -150,7 +150,7 @@ _IO_DELAY: Final = (
 )
 _AMOUNTS: Final[dict[str, tuple[str, Callable[[str], bool], str]]] = {
     **dict.fromkeys(("loss", "duplicate", "corrupt", "reorder"), _CHANCE),
-    **dict.fromkeys(("ioDelay", "httpDelay"), _IO_DELAY),
+    **dict.fromkeys(("ioDelay", "httpDelay", pod_faults.ENDPOINT_DELAY), _IO_DELAY),
     "delay": ("latency", _is_delay, "must be a duration of at most 1m, such as 100ms"),
     "memoryStress": ("size", _is_size, "must be a quantity such as 256Mi or a percentage such as 50%"),
     "bandwidth": (

@@ -34,12 +34,12 @@ STATUS: Final = {
             "lapses": array(reference("PodFaultLapse"), "When pods escaped the fault. The first 100 are kept."),
             "warnings": strings("How the effect has differed from the spec, such as a limit that traffic reached."),
             "hits": integer(
-                "How many packets, DNS responses, HTTP messages or file operations the fault has affected. It is "
-                "absent for other effects and if it is unknown, and final once status.nodes is empty."
+                "How many packets, DNS responses, HTTP messages, file operations or endpoint updates the fault has "
+                "affected. It is absent for other effects and if it is unknown, and final once status.nodes is empty."
             ),
             "hitsByNode": {
                 "additionalProperties": reference("PodFaultHits", "The hits on one node's pods."),
-                "description": "The hits that each kubelet has counted, by node name.",
+                "description": "The hits that each kubelet has counted, by node name, or kube-controller-manager's.",
                 "type": "object",
             },
             "nodes": {

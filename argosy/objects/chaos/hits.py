@@ -10,9 +10,12 @@ from argosy.objects.types import JsonObject
 
 EVENT_REASON: Final = "FaultHitNothing"
 MUST_HIT_ANNOTATION: Final = "chaos.argosy.dev/must-hit"
+CONTROLLER_MANAGER: Final = "kube-controller-manager"
+"""The key in `status.hitsByNode` for the hits that no node counts."""
 _UNITS: Final = {
     **dict.fromkeys(pod_faults.NETWORK, "packet"),
     "dnsError": "DNS response",
+    pod_faults.ENDPOINT_DELAY: "endpoint update",
     **dict.fromkeys(pod_faults.HTTP, "HTTP message"),
     **dict.fromkeys(pod_faults.ON_VOLUMES, "file operation"),
 }
@@ -67,6 +70,8 @@ def count_hits(fault: JsonObject) -> Hits:
         return UNKNOWN
     status = meta.status(fault)
     nodes = {pod["node"] for pod in status.get("pods") or () if pod.get("state") == pod_faults.APPLIED}
+    if pod_faults.effect_name(fault) == pod_faults.ENDPOINT_DELAY:
+        nodes = {CONTROLLER_MANAGER}
     total = NONE
     for node in nodes.union(status.get("hitsByNode") or ()):
         total = total.plus(reported_by(fault, node) or UNKNOWN)
@@ -95,6 +100,8 @@ def _likely_cause(fault: JsonObject) -> str:
         cause = _explain_http(options)
     elif name in pod_faults.ON_VOLUMES:
         cause = _explain_volume(name, options)
+    elif name == pod_faults.ENDPOINT_DELAY:
+        cause = "no pod of a Service started, stopped or changed its readiness; start the rollout while it is active"
     elif name == "dnsError":
         names = f"name matching {pod_faults.list_briefly(options['patterns'])}" if options.get("patterns") else "name"
         cause = f"the pods looked up no {names}; clients may cache addresses and keep connections open"

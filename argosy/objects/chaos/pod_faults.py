@@ -30,7 +30,9 @@ ON_VOLUMES: Final = ("ioDelay", "ioError", "diskFull")
 ON_CONTAINERS: Final = ("containerKill", "failure", "pause", *STRESS, *ON_VOLUMES)
 HTTP: Final = ("httpAbort", "httpDelay", "httpReplace", "httpPatch")
 """The effects on HTTP traffic, in the order in which they act. One fault can combine them."""
-EFFECTS: Final = ("kill", *ON_CONTAINERS, *NETWORK, "dnsError", *HTTP)
+ENDPOINT_DELAY: Final = "endpointDelay"
+"""The one lasting effect that the controller manager applies, and no kubelet."""
+EFFECTS: Final = ("kill", *ON_CONTAINERS, *NETWORK, "dnsError", *HTTP, ENDPOINT_DELAY)
 
 DIRECTIONS: Final = ("Egress", "Ingress", "Both")
 HTTP_STAGES: Final = ("Request", "Response")
@@ -139,7 +141,7 @@ def _amount(name: str, options: JsonObject) -> str:
         subject = _describe_messages(options) if name in HTTP else _describe_operations(options)
         percent = options.get("percent", 100)
         return _join(amount, subject, percent < 100 and f"({percent:g}%)")
-    if name == "delay":
+    if name in ("delay", ENDPOINT_DELAY):
         return " ± ".join(filter(None, (options.get("latency"), options.get("jitter"))))
     if name == "cpuStress":
         return f"{options.get('workers')} x {options.get('load')}%"

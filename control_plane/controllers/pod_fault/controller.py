@@ -1,7 +1,7 @@
 """Chooses the pods of each PodFault, deletes them for `kill`, and ends the fault when it expires or is deleted.
 
-The other effects are applied by each pod's kubelet (`node_agent/faults/`), which reads `status.pods` and reports in
-`status.nodes`.
+It also applies `endpointDelay`. The other effects are applied by each pod's kubelet (`node_agent/faults/`), which
+reads `status.pods` and reports in `status.nodes`.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from argosy.control_plane.controllers.base import (
     ResourceName,
     by_labels,
 )
+from argosy.control_plane.controllers.pod_fault.endpoint_delays import EndpointDelays
 from argosy.control_plane.controllers.pod_fault.selection import Selection
 from argosy.control_plane.controllers.pod_fault.status import (
     describe_history,
@@ -28,6 +29,7 @@ from argosy.control_plane.controllers.pod_fault.status import (
     with_reports,
 )
 from argosy.control_plane.controllers.pod_fault.tracking import track_pods
+from argosy.control_plane.controllers.service.delayed_pods import DelayedPods
 from argosy.lookup.optional_informer import OptionalInformer
 from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
 from argosy.objects import meta
@@ -60,6 +62,8 @@ class PodFaultController(Controller):
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
         self._selection = Selection(self._pods, self.informer(SERVICES), self.informer(ENDPOINT_SLICES))
+        services = self.informer(SERVICES)
+        self._delays = EndpointDelays(DelayedPods.shared(self._pods, services), services.get, self.queue.add)
         for resource in self.watches:
             self.informer(resource).add_handler(
                 added=self._changed, updated=lambda _old, new: self._changed(new), deleted=self._changed
@@ -78,6 +82,7 @@ class PodFaultController(Controller):
         """Advance a PodFault through its phases, or clean it up if it is being deleted."""
         fault = self._faults.get(key)
         if fault is None:
+            self._delays.forget(key)
             return None
         try:
             return await (self._release(fault) if meta.is_deleting(fault) else self._advance(fault))
@@ -107,7 +112,9 @@ class PodFaultController(Controller):
     async def _write_status(self, fault: JsonObject, status: JsonObject) -> JsonObject:
         """Store a status, with the lapses and warnings that the nodes report, and return the updated fault."""
         old = {field: value for field, value in meta.status(fault).items() if value or field == "hits"}
+        status = self._delays.apply(fault, status)
         history = record_history(fault, self.host.clock.now())
+        history["warnings"] = history["warnings"] or status.get("warnings") or []
         status = {**status, **history}
         if status["phase"] == ACTIVE or (status["phase"] == FINISHED and pod_faults.took_effect(fault)):
             status["message"] = describe_history(history)
@@ -178,6 +185,7 @@ class PodFaultController(Controller):
         Return the seconds left until that timeout while still waiting, and otherwise None.
         """
         if pod_faults.FINALIZER not in meta.finalizers(fault):
+            self._delays.forget(meta.name(fault))
             return None
         left_s = parse_rfc3339(meta.metadata(fault)["deletionTimestamp"]) + HEAL_TIMEOUT_S - self.host.clock.now()
         fault = await self._write_status(fault, meta.status(fault))

@@ -27,7 +27,7 @@ def entry_of(pod: JsonObject) -> JsonObject:
 def target_entry_of(pod: JsonObject, effect: str) -> JsonObject:
     """Build a target's entry. It has failed already if no kubelet runs the pod, unless deleting the pod is enough."""
     if not component_pods.is_component_pod(pod) or (effect == "kill" and component_pods.restarts_when_deleted(pod)):
-        return entry_of(pod)
+        return {**entry_of(pod), "state": APPLIED} if effect == pod_faults.ENDPOINT_DELAY else entry_of(pod)
     message = f"{effect} has no effect, because the pod {component_pods.describe_process(pod)}"
     return {**entry_of(pod), "state": FAILED, "message": message}
 

@@ -13,6 +13,7 @@ from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import pods as service_pods
+from argosy.control_plane.controllers.service.delayed_pods import DelayedPods
 from argosy.control_plane.controllers.service.endpointslice import HEADLESS_LABEL
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker, with_trigger_time
 from argosy.lookup.resource_names import ENDPOINTS, PODS, SERVICES
@@ -54,7 +55,10 @@ class EndpointsController(Controller):
             deleted=self._service_gone,
         )
         self.enqueue_changes(self._endpoints)
-        service_pods.PodEventHandlers(self._services, self.enqueue).register(self._pods)
+        selected = service_pods.PodEventHandlers(self._services, self.enqueue)
+        selected.register(self._pods)
+        self._shown = DelayedPods.shared(self._pods, self._services)
+        self._shown.on_release.append(selected.enqueue_services)
 
     @property
     def workers(self) -> int:
@@ -85,7 +89,7 @@ class EndpointsController(Controller):
             return None
         if meta.is_deleting(service) or not service_pods.selector_pairs(service):
             return None
-        pods = service_pods.pods_for_service(service, self._pods)
+        pods = self._shown.for_service(service)
         self.queue.slow_down(key, len(pods) * WRITE_DELAY_PER_POD_S)
         wanted = build_endpoints(service, pods)
         time = self._times.compute_trigger_time(service, pods)

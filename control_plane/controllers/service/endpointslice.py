@@ -15,6 +15,7 @@ from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan, topology
+from argosy.control_plane.controllers.service.delayed_pods import DelayedPods
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker, with_trigger_time
 from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
 from argosy.objects import meta
@@ -72,6 +73,8 @@ class EndpointSliceController(Controller):
         self._services.add_handler(deleted=self._service_deleted)
         self._selected = service_pods.PodEventHandlers(self._services, self.enqueue)
         self._selected.register(self._pods)
+        self._shown = DelayedPods.shared(self._pods, self._services)
+        self._shown.on_release.append(self._selected.enqueue_services)
         self._slices.add_handler(
             added=self._slices_changed, updated=self._slices_changed, deleted=self._slices_changed
         )
@@ -121,7 +124,7 @@ class EndpointSliceController(Controller):
         mine = [each for each in self._slices.by_index(SERVICE_INDEX, key) if not meta.is_deleting(each)]
         labels = slice_labels(service)
         families = service_pods.ip_families(service)
-        pods = service_pods.pods_for_service(service, self._pods)
+        pods = self._shown.for_service(service)
         time = self._times.compute_trigger_time(service, pods)
         for family in families:
             existing = [each for each in mine if each.get("addressType") == family]

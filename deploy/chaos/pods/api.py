@@ -63,8 +63,8 @@ class PodChaos:
     HTTP faults select messages by `path`, `method`, `request_headers`, `code`, `response_headers` and `percent`.
     Their `direction` is `ingress` (requests to the pods) by default, and their `stage` is `request` or `response`.
 
-    Network, DNS, HTTP and volume faults count their hits. Healing one that hit nothing issues a `NoHitsWarning`, or
-    with `must_hit=True` raises `FaultNeverFired`. `must_hit=False` accepts it silently.
+    Network, DNS, HTTP, volume and endpoint faults count their hits. Healing one that hit nothing issues a
+    `NoHitsWarning`, or with `must_hit=True` raises `FaultNeverFired`. `must_hit=False` accepts it silently.
 
     Each method returns once the fault has taken effect, and raises `FaultError` if it cannot, or matches no pod.
     """
@@ -120,6 +120,10 @@ class PodChaos:
         """Fail the lookups of all names or those matching `patterns`. With `random`, return wrong addresses."""
         effect = {"patterns": _as_list(patterns), "action": "Random" if random else "Error"}
         return self.inject({"dnsError": effect}, *targets, **options)
+
+    def endpoint_delay(self, *targets: str, delay_ms: float, **options: Unpack[Options]) -> InjectedPodFault:
+        """Update the pods' endpoints late, so that Services still send requests to a pod that has stopped."""
+        return self.inject({"endpointDelay": {"latency": _duration(delay_ms, "ms")}}, *targets, **options)
 
     def cpu_stress(
         self, *targets: str, workers: int = 1, load: int = 100, **options: Unpack[Options]
@@ -209,7 +213,7 @@ class PodChaos:
         manifest = {"apiVersion": API_VERSION, "kind": "PodFault", "metadata": metadata, "spec": spec}
         if (must_hit := options.get("must_hit")) is not None:
             if not hits.unit_of(manifest):
-                raise FaultError("only network, DNS, HTTP and volume faults count their hits, so omit must_hit")
+                raise FaultError("this kind of fault counts no hits, so omit must_hit")
             metadata["annotations"] = {hits.MUST_HIT_ANNOTATION: str(bool(must_hit)).lower()}
         fault = self._objects.create(manifest, dry_run=self._dry_run)
         return InjectedPodFault(self._objects, fault if self._dry_run else self._await_effect(fault))

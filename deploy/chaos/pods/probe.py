@@ -6,15 +6,18 @@ import asyncio
 import contextlib
 import math
 import threading
+import warnings
 from collections import Counter
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos import inject
+from argosy.deploy.chaos.fault import FaultError, ProbeSourceWarning
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.pods.probe_route import Route, find_route
+from argosy.deploy.chaos.pods.probe_source import Exposure, NodeSource
 from argosy.deploy.chaos.rootless_calls import HelperCall
 from argosy.deploy.linux import netns
 from argosy.deploy.rootless import namespaces
@@ -26,6 +29,7 @@ from argosy.wire import http
 MAX_RATE: Final = 500.0
 MAX_IN_FLIGHT: Final = 500
 MAX_REQUESTS: Final = 1_000_000
+SOURCE_CHECK_S: Final = 0.1
 running: set[TrafficProbe] = set()
 """The probes of this process that have not been stopped. The pytest plugin stops them after each test."""
 
@@ -37,6 +41,8 @@ class Sample:
     sent_s: float
     latency_s: float
     error: str = ""
+    exposed_node: str = ""
+    """The node that it was sent from, if the probe chose that node although a fault affected it."""
 
 
 @dataclass(frozen=True)
@@ -56,6 +62,8 @@ class ProbeReport:
     p95_ms: float | None
     p99_ms: float | None
     max_ms: float | None
+    warning: str = ""
+    """Why other clients may have seen something else, if the probe found no node that faults spared."""
 
     def __str__(self) -> str:
         lines = [f"{self.sent} requests, {self.lost} lost ({100 * self.lost / max(1, self.sent):.1f}%)"]
@@ -65,7 +73,7 @@ class ProbeReport:
         if self.max_ms is not None:
             latencies = {"p50": self.p50_ms, "p95": self.p95_ms, "p99": self.p99_ms, "max": self.max_ms}
             lines.append("Latency: " + ", ".join(f"{name} {value} ms" for name, value in latencies.items()))
-        return "\n".join(lines)
+        return "\n".join([*lines, f"Warning: {self.warning}."] if self.warning else lines)
 
 
 def summarize(samples: Sequence[Sample], interval_s: float) -> ProbeReport:
@@ -77,8 +85,17 @@ def summarize(samples: Sequence[Sample], interval_s: float) -> ProbeReport:
     latencies = sorted(round(sample.latency_s * 1000, 1) for sample in samples if not sample.error)
     ranks = (math.ceil(len(latencies) * percent / 100) - 1 for percent in (50, 95, 99, 100))
     errors = Counter(sample.error for sample in samples if sample.error)
-    percentiles = (latencies[rank] if latencies else None for rank in ranks)
-    return ProbeReport(len(samples), errors.total(), dict(errors.most_common()), round(longest_s, 3), *percentiles)
+    p50, p95, p99, most = (latencies[rank] if latencies else None for rank in ranks)
+    report = ProbeReport(
+        len(samples), errors.total(), dict(errors.most_common()), round(longest_s, 3), p50, p95, p99, most
+    )
+    if exposed := [sample.exposed_node for sample in samples if sample.exposed_node]:
+        warning = (
+            f"the probe sent {len(exposed)} requests from {exposed[0]} while a fault affected that node, because "
+            "none was spared; add a node, or choose the probe's source"
+        )
+        return replace(report, warning=warning)
+    return report
 
 
 class TrafficProbe:
@@ -94,6 +111,7 @@ class TrafficProbe:
         rate: float,
         timeout_s: float,
         on_sample: Callable[[Sample], None] = lambda _: None,
+        warns: bool = False,
     ) -> None:
         if not 0 < rate <= MAX_RATE or not 0 < timeout_s <= MAX_IN_FLIGHT / rate:
             raise FaultError(
@@ -101,6 +119,7 @@ class TrafficProbe:
                 f"{MAX_RATE:g} per second, and their product at most {MAX_IN_FLIGHT}"
             )
         config, self._helper = load_config(Layout(cluster)), None
+        self._source: NodeSource | None = None
         if config is not None and namespaces.is_outside(config):
             options = {"source": source, "namespace": namespace, "rate": rate, "timeout_s": timeout_s}
             self._helper = HelperCall(cluster, "probe", target=target, **options)
@@ -108,6 +127,9 @@ class TrafficProbe:
             self._route = FaultObjects.of_cluster(cluster).call(
                 lambda client: find_route(client, Layout(cluster), target, source, namespace)
             )
+            if self._route.nodes:
+                self._source = NodeSource(inject.load_cluster(Layout(cluster)), self._route.nodes)
+        self._chooses_source, self._warns = not source, warns
         self._on_sample = on_sample
         self._interval_s, self._timeout_s = 1 / rate, timeout_s
         self._clock = RealClock()
@@ -140,7 +162,10 @@ class TrafficProbe:
             self._helper.stop()
         running.discard(self)
         self._ended.result()
-        return self.report
+        report, warns, self._warns = self.report, self._warns, False
+        if warns and report.warning:
+            warnings.warn(report.warning, ProbeSourceWarning, stacklevel=2)
+        return report
 
     def __enter__(self) -> TrafficProbe:
         return self
@@ -153,6 +178,9 @@ class TrafficProbe:
             if self._helper is not None:
                 for sample in self._helper.read_results():
                     self._record(Sample(**sample))
+            elif self._source is not None:
+                with contextlib.closing(self._source):
+                    asyncio.run(self._send_steadily())
             else:
                 with netns.enter_namespace(self._route.netns_path):
                     asyncio.run(self._send_steadily())
@@ -169,22 +197,38 @@ class TrafficProbe:
         No request waits for an earlier response, so an outage does not reduce the number that are sent.
         """
         client, due_s = http.StreamHttpClient(), self._clock.monotonic()
+        if self._source is not None:
+            self._source.update()
+        checked_s = due_s
         async with asyncio.TaskGroup() as group:
             while not self._stopping.is_set() and len(self._samples) < MAX_REQUESTS:
+                if self._source is not None and self._clock.monotonic() - checked_s >= SOURCE_CHECK_S:
+                    self._source.update()
+                    checked_s = self._clock.monotonic()
                 if due_s <= (now_s := self._clock.monotonic()):
                     group.create_task(self._measure(client))
                     due_s = max(due_s + self._interval_s, now_s)
                 await asyncio.sleep(min(due_s - now_s, 0.1))
 
     async def _measure(self, client: http.HttpClient) -> None:
-        sent_s = self._clock.monotonic()
+        sent_s, source = self._clock.monotonic(), self._source
+        node = source.node if source else ""
+        is_exposed = source is not None and self._chooses_source and source.exposure >= Exposure.TARGET
         try:
-            error = await _request(client, self._route, self._timeout_s)
+            if source and not source.is_entered:
+                error = f"{node} is down"
+            else:
+                error = await _request(client, self._route, self._timeout_s)
         except (TimeoutError, http.HttpTimeout):
             error = "timed out"
         except (OSError, http.HttpError) as failure:
             error = http.describe_connection_error(failure).rpartition(": ")[2]
-        self._record(Sample(sent_s, self._clock.monotonic() - sent_s, error))
+        sample = Sample(sent_s, self._clock.monotonic() - sent_s, error, node if is_exposed else "")
+        if error and source:
+            source.update()
+            if source.node != node:
+                return  # A fault struck the source while the request was in flight, so it says nothing of the target.
+        self._record(sample)
 
     def _record(self, sample: Sample) -> None:
         self._on_sample(sample)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ipaddress
-import os
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import SplitResult, urlsplit
@@ -15,8 +14,9 @@ from argosy.client import Client, Resource
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.pods.selectors import POD_TYPES, SERVICE_TYPES
 from argosy.deploy.linux import cgroups, children
+from argosy.deploy.spec.cluster import load_config
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta
+from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
@@ -33,6 +33,8 @@ class Route:
     port: int
     netns_path: str
     """The network namespace to connect from, or empty for this machine's."""
+    nodes: tuple[str, ...] = ()
+    """The nodes to connect from instead, in order of preference."""
 
 
 async def find_route(client: Client, layout: Layout, target: str, source: str, namespace: str) -> Route:
@@ -59,7 +61,7 @@ async def find_route(client: Client, layout: Layout, target: str, source: str, n
     port = port or (ports[0] if ports and usual not in ports else usual)
     if not port:
         raise FaultError(f"{target} needs a port")
-    return Route(url, str(address), port, await _find_source(client, layout, source, namespace))
+    return Route(url, str(address), port, *await _find_source(client, layout, source, namespace))
 
 
 def _parse(target: str) -> tuple[str, SplitResult]:
@@ -81,21 +83,22 @@ async def _get(resource: Resource, name: str, namespace: str) -> JsonObject:
         raise FaultError(f"cannot start the probe: {error.message} in namespace {namespace}") from None
 
 
-async def _find_source(client: Client, layout: Layout, source: str, namespace: str) -> str:
-    """Return the path of the network namespace of a pod, a node or `host`. The default is the first real node."""
+async def _find_source(client: Client, layout: Layout, source: str, namespace: str) -> tuple[str, tuple[str, ...]]:
+    """Return a route's `netns_path` and `nodes` for a pod, a node or `host`. The default is any real node."""
     if source == "host":
-        return ""
-    nodes = (await client.nodes.list()).items
+        return "", ()
+    nodes = sorted((await client.nodes.list()).items, key=lambda node: not conditions.is_true(node, "Ready"))
     real = [meta.name(node) for node in nodes if meta.status(node).get("nodeInfo", {}).get("osImage") != "Hollow"]
     if not real:
         raise FaultError("this cluster has only hollow nodes, which carry no traffic to probe")
     if not source or source.removeprefix("node/") in real:
-        path = layout.netns_path(source.removeprefix("node/") or real[0])
-        # On a cluster of several machines, this machine is itself a node.
-        return path if await asyncio.to_thread(os.path.exists, path) else ""
+        config = await asyncio.to_thread(load_config, layout)
+        if config is None or not config.is_on_lan:  # On a cluster of several machines, this machine is itself a node.
+            return "", ()
+        return "", (source.removeprefix("node/"),) if source else tuple(real)
     prefix, _, name = source.rpartition(":")
     pod = await _get(client.pods, name.rpartition("/")[2], prefix or namespace)
-    return await asyncio.to_thread(_pod_netns, pod)
+    return await asyncio.to_thread(_pod_netns, pod), ()
 
 
 def _pod_netns(pod: JsonObject) -> str:

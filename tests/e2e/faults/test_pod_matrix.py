@@ -80,6 +80,7 @@ def matrix(site: Matrix) -> Matrix:
 
 def test_every_lasting_effect_has_a_case() -> None:
     variants = {"reorder", "httpPatch"}  # These are applied by the same rules and processes as delay and httpReplace.
+    variants.add(pod_faults.ENDPOINT_DELAY)  # No node takes part in it.
     covered = {name for case in CASES.values() for name in case.effect}
     assert covered | variants == set(pod_faults.EFFECTS) - set(pod_faults.ONE_SHOT)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.chaos import FaultError, ProbeReport
+from argosy.chaos import FaultError, NoHitsWarning, ProbeReport
 from argosy.testing import Cluster
 from tests.e2e import namespaces
 from tests.root import ROOT
@@ -71,7 +71,34 @@ def test_partition_from_a_peer_applies_through_its_service_and_spares_the_rest(s
         assert fault.pods == ["client"]
         assert is_cut_off(servers, "db")
         assert is_reachable(servers, "web") and is_reachable(servers, "db", source="web")
+    assert fault.hits
     assert is_reachable(servers, "db")
+
+
+def test_faults_count_their_hits_and_explain_a_miss(servers: Cluster) -> None:
+    with servers.chaos.pod.http_abort("service/web", port=80, must_hit=True, **HERE) as abort:
+        with servers.chaos.pod.partition("db", peers=["web"], must_hit=False, **HERE) as idle:
+            report = measure(servers, "web")
+    assert (abort.hits, idle.hits) == (report.lost, 0)
+    with pytest.warns(NoHitsWarning, match="no request reached port 8080 of the pods; use the container's port"):
+        servers.chaos.pod.http_abort("service/web", port=8080, **HERE).heal()
+    servers.argosy("chaos pod dns-error", "web", "-n", NAMESPACE, "--select-once")
+    with pytest.raises(Exception, match="hit no DNS response"):
+        servers.argosy("chaos heal", "--must-hit")
+    assert servers.get("podfaults")["items"] == []
+
+
+def test_delayed_endpoints_send_requests_to_a_pod_that_has_stopped(servers: Cluster) -> None:
+    for name in ("old", "new"):
+        add_server(servers, name)
+        servers.wait(f"pod/{name}", "condition=Ready", "-n", NAMESPACE)
+    servers.eventually(lambda: is_reachable(servers, "old"))
+    with servers.chaos.pod.endpoint_delay("service/old", delay_ms=600_000, must_hit=True, **HERE):
+        servers.kubectl("label", "pod/new", "app=old", "--overwrite", "-n", NAMESPACE)
+        servers.delete("pod", "old", "-n", NAMESPACE)
+        assert measure(servers, "old", timeout_s=0.5).lost
+    servers.eventually(lambda: is_reachable(servers, "old"))
+    servers.delete("pod", "new", "-n", NAMESPACE, "--now", "--wait=false")
 
 
 def test_commands_inject_list_measure_and_heal_a_delay(servers: Cluster) -> None:

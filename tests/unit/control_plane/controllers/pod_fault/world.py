@@ -80,10 +80,15 @@ class World:
         return sorted(address for each in self.injector.active for address in each.addresses)
 
 
-def with_world(body: Callable[[World], Awaitable[None]], **options: object) -> None:
+def with_world(
+    body: Callable[[World], Awaitable[None]], controllers: tuple[str, ...] = (), **options: object
+) -> None:
     async def main(cluster: Cluster) -> None:
-        cluster.start_controllers("pod-fault-controller", "node-ipam-controller", cluster_cidr=("10.244.0.0/16",))
+        manager = cluster.start_controllers(
+            "pod-fault-controller", "node-ipam-controller", *controllers, cluster_cidr=("10.244.0.0/16",)
+        )
         world = World(cluster, await cluster.start_api_server("api:6446", User("system:node:a", ("system:nodes",))))
+        world.manager = manager
         world.start_kubelet()
         await cluster.settle(3)
         try:
