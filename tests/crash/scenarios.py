@@ -53,7 +53,7 @@ NOT_SWEPT = {
         f"chaos pod {effect}": "It creates one object, which `chaos status` lists and `chaos heal` deletes."
         for effect in (
             *("kill", "kill-container", "fail", "pause", "cpu-stress", "memory-stress"),
-            *("partition", "delay", "loss", "bandwidth", "rate", "dns-error"),
+            *("partition", "delay", "loss", "bandwidth", "rate", "dns-error", "endpoint-delay"),
             *("io-delay", "slow-disk", "io-error", "disk-full", "fill-disk"),
             *("http-delay", "http-abort", "http-status"),
         )

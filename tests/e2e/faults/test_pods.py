@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from argosy.chaos import FaultError, NoHitsWarning, ProbeReport
-from argosy.testing import Cluster
+from argosy.testing import Cluster, CommandFailed
 from tests.e2e import namespaces
 from tests.root import ROOT
 
@@ -76,14 +76,16 @@ def test_partition_from_a_peer_applies_through_its_service_and_spares_the_rest(s
 
 
 def test_faults_count_their_hits_and_explain_a_miss(servers: Cluster) -> None:
-    with servers.chaos.pod.http_abort("service/web", port=80, must_hit=True, **HERE) as abort:
-        with servers.chaos.pod.partition("db", peers=["web"], must_hit=False, **HERE) as idle:
-            report = measure(servers, "web")
+    with (
+        servers.chaos.pod.http_abort("service/web", port=80, must_hit=True, **HERE) as abort,
+        servers.chaos.pod.partition("db", peers=["web"], must_hit=False, **HERE) as idle,
+    ):
+        report = measure(servers, "web")
     assert (abort.hits, idle.hits) == (report.lost, 0)
     with pytest.warns(NoHitsWarning, match="no request reached port 8080 of the pods; use the container's port"):
         servers.chaos.pod.http_abort("service/web", port=8080, **HERE).heal()
     servers.argosy("chaos pod dns-error", "web", "-n", NAMESPACE, "--select-once")
-    with pytest.raises(Exception, match="hit no DNS response"):
+    with pytest.raises(CommandFailed, match="hit no DNS response"):
         servers.argosy("chaos heal", "--must-hit")
     assert servers.get("podfaults")["items"] == []
 
@@ -99,6 +101,15 @@ def test_delayed_endpoints_send_requests_to_a_pod_that_has_stopped(servers: Clus
         assert measure(servers, "old", timeout_s=0.5).lost
     servers.eventually(lambda: is_reachable(servers, "old"))
     servers.delete("pod", "new", "-n", NAMESPACE, "--now", "--wait=false")
+
+
+def test_default_probe_leaves_a_node_that_a_fault_affects(servers: Cluster) -> None:
+    with servers.chaos.probe("service/web", **HERE) as probe:
+        with servers.chaos.partition("node-1", must_hit=True):
+            servers.eventually(lambda: probe.report.lost)
+        answered = probe.report.sent - probe.report.lost
+        servers.eventually(lambda: probe.report.sent - probe.report.lost > answered)
+    assert not probe.report.warning
 
 
 def test_commands_inject_list_measure_and_heal_a_delay(servers: Cluster) -> None:

@@ -38,3 +38,21 @@ def test_a_wrong_choice_in_the_configuration_is_named(pytester: pytest.Pytester)
         "argosy_keep = sometimes is not supported; use one of failed, always, never"
         in pytester.runpytest_inprocess().stderr.str()
     )
+
+
+@pytest.mark.parametrize(
+    ("ini", "flag", "passes"),
+    [
+        ("error", "default::SyntaxWarning", True),
+        ("", "error", True),
+        ("error::argosy.chaos.NoHitsWarning", "error", False),
+        ("", "error::argosy.chaos.NoHitsWarning", False),
+    ],
+)
+def test_no_hits_warning_is_an_error_only_by_name(
+    pytester: pytest.Pytester, ini: str, flag: str, passes: bool
+) -> None:
+    pytester.makeini(f"[pytest]\nfilterwarnings = {ini}")
+    pytester.makepyfile("import warnings, argosy.chaos\ndef test_it(): warnings.warn(argosy.chaos.NoHitsWarning())")
+    result = pytester.runpytest_inprocess("-p", "no:cacheprovider", "--assert=plain", "-W", flag)
+    result.assert_outcomes(passed=passes, failed=not passes)
