@@ -26,11 +26,12 @@ _NOTES: Final = "argosy_notes"
 
 def _keep_fault_warnings(config: pytest.Config) -> None:
     """Exempt two warnings from a general `error` filter, which would fail tests that passed before they existed."""
-    given = config.getoption("pythonwarnings", None) or []
+    flags = config.known_args_namespace  # pytest reads -W from here, and applies it after the configuration file.
+    given = getattr(flags, "pythonwarnings", None) or []
     filters = [*sys.warnoptions, *config.getini("filterwarnings"), *given]
     if any(each.strip().startswith("e") for each in filters):
         unnamed = [name for name in ("NoHitsWarning", "ProbeSourceWarning") if name not in "".join(filters)]
-        config.option.pythonwarnings = [*given, *(f"default::argosy.chaos.{name}" for name in unnamed)]
+        flags.pythonwarnings = [*given, *(f"default::argosy.chaos.{name}" for name in unnamed)]
 
 
 def pytest_configure(config: pytest.Config) -> None:
