@@ -19,6 +19,7 @@ from argosy.control_plane.controllers.base import (
     ResourceName,
     by_labels,
 )
+from argosy.control_plane.controllers.common.delayed_pods import DelayedPods
 from argosy.control_plane.controllers.pod_fault.endpoint_delays import EndpointDelays
 from argosy.control_plane.controllers.pod_fault.selection import Selection
 from argosy.control_plane.controllers.pod_fault.status import (
@@ -29,7 +30,6 @@ from argosy.control_plane.controllers.pod_fault.status import (
     with_reports,
 )
 from argosy.control_plane.controllers.pod_fault.tracking import track_pods
-from argosy.control_plane.controllers.service.delayed_pods import DelayedPods
 from argosy.lookup.optional_informer import OptionalInformer
 from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
 from argosy.objects import meta

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from argosy.base.component_pods import is_component_pod
-from argosy.control_plane.controllers.service.delayed_pods import Delay, DelayedPods
+from argosy.control_plane.controllers.common.delayed_pods import Delay, DelayedPods
 from argosy.objects import durations, meta
 from argosy.objects.chaos import hits, pod_faults
 from argosy.objects.chaos.pod_selection import ServiceGetter, matches, target_selector

@@ -11,11 +11,10 @@ from functools import partial
 
 from argosy.base.component_pods import is_component_pod
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, NODE_INDEX, Context, Controller, by_node
-from argosy.control_plane.controllers.common import pod_status
+from argosy.control_plane.controllers.common import pod_status, service_pods
+from argosy.control_plane.controllers.common.delayed_pods import DelayedPods
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan, topology
-from argosy.control_plane.controllers.service.delayed_pods import DelayedPods
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker, with_trigger_time
 from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
 from argosy.objects import meta

@@ -13,9 +13,9 @@ from functools import partial
 from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller
+from argosy.control_plane.controllers.common import service_pods
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan
 from argosy.control_plane.controllers.service.endpointslice import STALE_CACHE_RETRY_S, index_by_owner, owner_keys
 from argosy.control_plane.controllers.service.trigger_times import TRIGGER_TIME_ANNOTATION

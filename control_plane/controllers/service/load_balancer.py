@@ -20,7 +20,7 @@ from typing import Final
 from argosy.base import booleans
 from argosy.base.ip_families import canonical_host, first_in_family, ip_family
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.service import pods
+from argosy.control_plane.controllers.common import service_pods
 from argosy.lookup.resource_names import DEPLOYMENTS, ENDPOINT_SLICES, LEASES, NODES, SERVICES
 from argosy.objects import conditions, load_balancer, meta
 from argosy.objects.endpoint_slice import index_by_service
@@ -187,7 +187,7 @@ class ServiceLbController(Controller):
 
         A PreferDualStack Service skips a family that has no pool.
         """
-        requested, families = str(meta.spec(service).get("loadBalancerIP") or ""), pods.ip_families(service)
+        requested, families = str(meta.spec(service).get("loadBalancerIP") or ""), service_pods.ip_families(service)
         if meta.spec(service).get("ipFamilyPolicy") == "PreferDualStack":
             families = [each for each in families if any(pool.family == each for pool in self._pools)] or families
         if requested and not any(requested in pool for pool in self._pools):

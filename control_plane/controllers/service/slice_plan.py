@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from argosy.control_plane.controllers.common.equality import semantically_equal
-from argosy.control_plane.controllers.service.pods import EndpointPort
+from argosy.control_plane.controllers.common.service_pods import EndpointPort
 from argosy.objects.types import JsonObject
 
 EndpointPorts = tuple[EndpointPort, ...]

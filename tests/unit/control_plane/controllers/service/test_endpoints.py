@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
+from argosy.control_plane.controllers.common import service_pods
 from argosy.control_plane.controllers.service import endpoints, endpointslice
-from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service.endpoints import build_endpoints
 from argosy.informer import Informer
 from argosy.objects import meta

@@ -5,8 +5,8 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy.control_plane.controllers.common.service_pods import EndpointPort
 from argosy.control_plane.controllers.service import slice_plan
-from argosy.control_plane.controllers.service.pods import EndpointPort
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 

@@ -1,6 +1,6 @@
 """Matches pods to Services and extracts endpoint data from them, using only the informer caches.
 
-The EndpointSlice and Endpoints controllers share this code. The rules follow upstream's
+The EndpointSlice, Endpoints and PodFault controllers share this code. The rules follow upstream's
 `staging/src/k8s.io/endpointslice/utils.go` and `pkg/controller/util/endpoint/`.
 """
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Final
 from weakref import WeakValueDictionary
 
-from argosy.control_plane.controllers.service import pods as service_pods
+from argosy.control_plane.controllers.common import service_pods
 from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
