@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 from argosy.chaos_mesh import api
 from argosy.chaos_mesh.field_checks import Errors, check_text
-from argosy.chaos_mesh.workflows import expressions, nodes, status_checks
+from argosy.chaos_mesh.workflows import nodes, status_checks
 from argosy.kinds.label_rules import validate_labels
 from argosy.objects import durations, names
 from argosy.objects.errors import forbidden_field, invalid_value, required
@@ -87,6 +87,18 @@ def validate_status_check(spec: JsonObject, path: str) -> Errors:
     )
 
 
+def validate_conditions(spec: JsonObject, path: str, compile_condition: Callable[[str], object]) -> Errors:
+    """Yield an error for each branch of an otherwise valid spec whose expression does not compile."""
+    if "workflow" in spec:
+        yield from validate_conditions(spec["workflow"], f"{path}.workflow", compile_condition)
+    for index, template in enumerate(spec.get("templates") or ()):
+        yield from validate_conditions(template, f"{path}.templates[{index}]", compile_condition)
+    for index, branch in enumerate(spec.get("conditionalBranches") or ()):
+        yield from check_text(
+            compile_condition, branch["expression"], f"{path}.conditionalBranches[{index}].expression"
+        )
+
+
 def _check_url(text: str) -> None:
     parts = urlsplit(text)
     if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0:
@@ -100,8 +112,6 @@ def _validate_task(step: JsonObject, path: str) -> Errors:
         yield required(f"{path}.task.container.name", "a template of type Task runs one named container")
     yield from validate_labels(task.get("labels"), f"{path}.task.labels")
     for index, branch in enumerate(step.get("conditionalBranches") or ()):
-        where = f"{path}.conditionalBranches[{index}].expression"
-        if branch.get("expression", "").strip():
-            yield from check_text(expressions.compile_condition, branch["expression"], where)
-        else:
+        if not branch.get("expression", "").strip():
+            where = f"{path}.conditionalBranches[{index}].expression"
             yield required(where, 'a Task never finishes without it; write "true" to always take the branch')

@@ -7,7 +7,7 @@ from typing import Final
 
 import orjson
 
-from argosy.chaos_mesh.workflows import expressions
+from argosy.cel.branch_conditions import evaluate
 from argosy.client import Client
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -29,7 +29,7 @@ async def select_branches(client: Client, pod: JsonObject, branches: Sequence[Js
     results = [
         {
             "target": each["target"],
-            "evaluationResult": str(expressions.evaluate(each["expression"], exit_code, stdout)),
+            "evaluationResult": str(evaluate(each["expression"], exit_code, stdout)),
         }
         for each in branches
     ]

@@ -1,11 +1,10 @@
-"""Test the validation of Workflows and StatusChecks, and the conditions of branches."""
+"""Test the validation of Workflows and StatusChecks."""
 
 from __future__ import annotations
 
 import pytest
 
 from argosy.chaos_mesh import validation
-from argosy.chaos_mesh.workflows import expressions
 from tests.unit.argosy.chaos_mesh.manifests import (
     chaos_object,
     delay_step,
@@ -53,25 +52,3 @@ def test_workflow_can_be_changed_but_a_status_check_cannot() -> None:
     assert validation.validate(workflow(delay_step("a", "1s")), workflow(REST)) == []
     old, new = (chaos_object("StatusCheck", http_check(codes=codes)) for codes in ("200", "200-399"))
     assert validation.validate(new, None) == [] and validation.validate(new, old)
-
-
-@pytest.mark.parametrize(
-    ("text", "expected"),
-    [
-        ("exitCode == 2 && stdout == 'a and b'", True),
-        ('exitCode in [0, 1] or not (stdout contains "and")', False),
-        ('stdout not contains "stdout" and len(stdout) > 6', True),
-        (r'stdout matches "^a\\s" && !(stdout endsWith "a")', True),
-        ('stdout startsWith "b"', False),
-    ],
-)
-def test_condition_is_evaluated(text: str, expected: bool) -> None:
-    assert expressions.evaluate(text, 2, "a and b") is expected
-
-
-@pytest.mark.parametrize(
-    "text", ["exitcode == 0", "exitCode", 'exitCode == "0"', 'stdout.contains("a")', "exitCode ="]
-)
-def test_condition_that_chaos_mesh_could_not_evaluate_is_rejected(text: str) -> None:
-    with pytest.raises(ValueError, match="exitCode"):
-        expressions.compile_condition(text)

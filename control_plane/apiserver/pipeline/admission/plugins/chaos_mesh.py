@@ -8,8 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.cel.branch_conditions import compile_condition
 from argosy.chaos_mesh import api, validation
 from argosy.chaos_mesh.workflows import nodes
+from argosy.chaos_mesh.workflows.validation import validate_conditions
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
@@ -75,7 +77,9 @@ class ChaosMeshAdmission(AdmissionPlugin):
         kind = meta.spec(obj)["type"] if obj["kind"] == api.SCHEDULE else obj["kind"]
         if self._schema_version(attributes) in _SCHEMAS_WITHOUT.get(kind, ()):
             raise errors.bad_request(f"the CRDs are too old for {kind}; run `argosy addons add chaos-mesh`")
-        if found := validation.validate(obj, old):
+        if found := validation.validate(obj, old) or list(
+            validate_conditions(meta.spec(obj), "spec", compile_condition)
+        ):
             raise errors.invalid(api.GROUP, attributes.kind.kind, attributes.name, found)
         if old is not None and _get_orders(old) == _get_orders(obj):
             return

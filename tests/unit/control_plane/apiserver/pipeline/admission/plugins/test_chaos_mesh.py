@@ -79,6 +79,9 @@ def test_workflow_cannot_do_more_than_its_author(with_api) -> None:
             for obj in (workflow(template), schedule(harmful), node):
                 assert words in (await assert_rejected(resource(jane, obj["kind"]).create(obj))).message
         await resource(jane, "Workflow").create(workflow(delay_step("a", "1s")))
+        misspelled = schedule(workflow(task_step("a", a="exitcode == 0")))
+        error = await assert_rejected(resource(jane, "Schedule").create(misspelled), 422)
+        assert "spec.workflow.templates[0].conditionalBranches[0].expression" in error.message
 
     with_api(body)
 

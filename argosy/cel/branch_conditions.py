@@ -1,4 +1,4 @@
-"""Evaluates the conditions of a Task's branches.
+"""Evaluates the conditions of the branches of a Task in a Chaos Mesh Workflow.
 
 Chaos Mesh uses the Expr language (`pkg/expr`). The part of it that conditions need is translated to CEL. Only that
 part is accepted, so that an expression that works here also works there.
