@@ -27,6 +27,7 @@ VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
         r"^etcd-(\d) leads term (\d+)",
     ),
     "first-test": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more): ", r"test_a_website_answers-(\w+)"),
+    "http-faults": (r"^(\d+) requests, (\d+) lost", r"^Lost: (\d+) "),
     "images": (r"MiB +(node-1)$",),
     "ingress": (_APPLIED,),
     "networking": (_APPLIED,),

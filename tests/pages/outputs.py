@@ -45,7 +45,7 @@ VARYING: tuple[tuple[str, str], ...] = (
     *((_MEMBER.format(name), "") for name in ("node", "hollow", "etcd")),
 )
 VARYING_COLUMNS = {
-    *("AGE", "DURATION", "LAST SEEN", "PID", "ID", "SIZE", "FAULT"),
+    *("AGE", "DURATION", "LAST SEEN", "PID", "ID", "SIZE", "FAULT", "HITS"),
     *("CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"),
     *("CREATED", "MODIFIED", "TERM", "COMMITTED", "APPLIED", "AT REVISION"),
 }
