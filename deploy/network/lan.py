@@ -318,7 +318,10 @@ class Lan:
         cables = []
         for member in members:
             device = veth_name(member.name)
-            cables.append(f"link add {device} type veth peer name eth0 netns {layout.netns_name(member.name)}")
+            # A machine keeps its MAC address. With a new one, its peers would not reach it for up to a minute.
+            mac = "02:01:" + ipaddress.IPv4Address(member.ip).packed.hex(":")
+            peer = f"name eth0 address {mac} netns {layout.netns_name(member.name)}"
+            cables.append(f"link add {device} type veth peer {peer}")
             cables.append(f"link set {device} master {BRIDGE_NAME} up")
         netns.run_ip_batch(cables, lan)
         for member in members:

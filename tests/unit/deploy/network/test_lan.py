@@ -99,3 +99,14 @@ def test_a_device_that_only_has_the_name_is_not_deleted(layout: Layout) -> None:
         Lan(layout).remove()
         with pytest.raises(netns.CommandError, match="Argosy did not make it"):
             machine_link.check_name_is_free(layout)
+
+
+def test_a_node_keeps_its_mac_address_when_it_boots_again(layout: Layout) -> None:
+    lan, seen = Lan(layout), []
+    for name, number in (("node-1", 1), ("node-1", 1), ("node-2", 2)):
+        lan.ensure_members([NetworkMember(name, node_ip(number), is_node=True)])
+        seen.append(
+            netns.run_command(["ip", "-n", layout.netns_name(name), "-br", "link", "show", "eth0"]).split()[2]
+        )
+        lan.remove_member(name)
+    assert seen[0] == seen[1] != seen[2]
