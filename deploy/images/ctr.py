@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import re
 import subprocess
@@ -13,6 +14,7 @@ from typing import Final
 
 from argosy.base.errors import UserError
 from argosy.deploy.linux import time_limits
+from argosy.files import unpack_markers
 
 CTR_TIMEOUT_S: Final = 600.0
 _ENVIRONMENT: Final = {"GOMAXPROCS": "1", "GOGC": "400"}
@@ -40,6 +42,8 @@ class Ctr:
     socket: str
     lock_fds: Sequence[int] = ()
     """File descriptors that ctr inherits, so that their locks last while it runs, even if its caller is killed."""
+    var_dir: str = ""
+    """The host directory that is the node's /var. With it, imports onto a node's own disk survive a power cut."""
 
     def list_image_names(self) -> set[str]:
         """Return the names of all images."""
@@ -52,13 +56,15 @@ class Ctr:
         platform = archive_contents.choose_platform(archive)
         line = ["import", *(["--platform", platform] if platform else ["--all-platforms"])]
         try:
-            if names is None or set(archive_contents.list_image_names(archive)) <= set(names):
-                self._run([*line, archive])
-            else:
-                with _selection(archive, names) as stream:
-                    self._run([*line, "-"], stream)
+            with unpack_markers.unpacking(self.var_dir) if self.var_dir else contextlib.nullcontext():
+                if names is None or set(archive_contents.list_image_names(archive)) <= set(names):
+                    self._run([*line, archive])
+                else:
+                    with _selection(archive, names) as stream:
+                        self._run([*line, "-"], stream)
         except (OSError, ValueError) as error:
-            raise CtrError(str(error)) from None
+            has_lost_power = isinstance(error, OSError) and error.errno in (errno.EIO, errno.EROFS)
+            raise (RuntimeUnavailable if has_lost_power else CtrError)(str(error)) from None
 
     def remove_images(self, names: Collection[str]) -> None:
         """Remove these image names from containerd. An image's data is deleted too unless it has another tag."""

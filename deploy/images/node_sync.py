@@ -16,6 +16,7 @@ from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
+from argosy.files import atomic_file
 
 BUILTIN_VERSION: Final = "builtin"
 """The checkpoint's version of a built-in image that was never replaced."""
@@ -85,6 +86,11 @@ def sync_node_images(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> l
             versions |= dict.fromkeys(names, UNKNOWN_VERSION)
     _write_checkpoint(layout, node, versions)
     return failures
+
+
+def remove_checkpoint(layout: Layout, node: str) -> None:
+    """Make the next sync import every image into a node that has lost them. Raises OSError."""
+    atomic_file.remove(_checkpoint_path(layout, node))
 
 
 def _checkpoint_path(layout: Layout, node: str) -> str:

@@ -32,7 +32,7 @@ from argosy.deploy.linux import cgroups, children, netns, time_limits
 from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.network.network import build_network, build_topology
 from argosy.deploy.network.registry_gateway import RegistryGateway
-from argosy.deploy.nodes import disks, node
+from argosy.deploy.nodes import disks, image_recovery, node
 from argosy.deploy.spec import cluster, node_stop, processes
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
@@ -416,6 +416,7 @@ class Supervisor:
             await asyncio.to_thread(self.network.connect_members, [item.name])
             await asyncio.to_thread(self._reassert_faults)
             await self._open_registry_gateway(item.name)
+            await asyncio.to_thread(image_recovery.recover_images, self.layout, item)
             await self._images.before_boot(item.name)
             pid = await asyncio.to_thread(
                 node.start_node, self.layout, self.config, topology, item, self._spawner.boot_node

@@ -158,7 +158,11 @@ class NodeFiles:
         """Atomically write the checkpoint of the resources allocated to the pod with this UID."""
         path = self._allocation_file(uid)
         os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
-        atomic_file.write_unsynced(path, json.dumps(content).encode())
+        # If a pod's first checkpoint is lost, its status has the same allocation. A stale one would undo a resize.
+        if os.path.exists(path):
+            atomic_file.write(path, json.dumps(content).encode(), 0o644)
+        else:
+            atomic_file.write_unsynced(path, json.dumps(content).encode())
 
     def _allocation_file(self, uid: str) -> str:
         return os.path.join(self._pods, uid, "allocation.json")

@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
+from argosy.files import unpack_markers
 from argosy.node_agent.runtime import cdi, cni_results, containerd_images, pod_link, runc_rules
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import (
@@ -278,8 +279,12 @@ class CriRuntime:
             request.auth.identity_token = auth.identity_token
         if sandbox is not None:
             request.sandbox_config.CopyFrom(sandbox_config_to_proto(sandbox))
-        call = self.call("PullImage", request, pb.PullImageResponse, timeout_s=None, service=IMAGE_SERVICE)
-        got = await await_unless_stalled(call, self._channel, self._is_unpacking, on_no_progress)
+        try:
+            async with unpack_markers.unpacking_async("/var"):
+                call = self.call("PullImage", request, pb.PullImageResponse, timeout_s=None, service=IMAGE_SERVICE)
+                got = await await_unless_stalled(call, self._channel, self._is_unpacking, on_no_progress)
+        except OSError as error:
+            raise rt.RuntimeFailure(f"cannot write image {image} to disk: {error.strerror}") from None
         return got.image_ref
 
     @finish_despite_cancel

@@ -15,7 +15,6 @@ PersistentVolume exists, and a marked directory whose PVC no longer needs it is 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import functools
 import os
 import shutil
@@ -27,6 +26,7 @@ from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.client import Client
 from argosy.events import EventRecorder
+from argosy.files import atomic_file
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.node_agent.volumes import mount_options
@@ -130,12 +130,16 @@ class LocalVolumeDirectory:
         if not os.path.isdir(path):
             os.mkdir(path)
             os.chmod(path, 0o777)  # noqa: S103  # any user of the pod's containers may write
+        # The PersistentVolume outlasts a power cut, and no pod could start without its directory.
+        for each in (path, self.root):
+            atomic_file.sync_parent(each)
 
     def remove(self, path: str) -> None:
         """Remove a volume's directory recursively. Raises OSError on failure or for any other path."""
         self.validate_path(path)
         if os.path.lexists(path):
             shutil.rmtree(path)
+        atomic_file.sync_parent(path)  # Nothing would remove it again once its PersistentVolume is gone.
 
     def validate_path(self, path: str) -> None:
         """Raise OSError unless `path` is a `pvc-` entry directly under the root and is not a symlink."""
@@ -155,8 +159,7 @@ class LocalVolumeDirectory:
 
     def clear_pending(self, path: str) -> None:
         """Remove the marker file that says that the volume directory may not have a PersistentVolume yet."""
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(self._marker(path))
+        atomic_file.remove(self._marker(path))
 
     def pending_paths(self) -> list[str]:
         """Return the directories that may not have a PersistentVolume."""

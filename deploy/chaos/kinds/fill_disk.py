@@ -7,7 +7,6 @@ full disk in its disk access layer. A node without one is rejected, because it s
 
 from __future__ import annotations
 
-import contextlib
 import os
 from dataclasses import replace
 from typing import Final
@@ -16,6 +15,7 @@ from argosy.deploy.chaos import controls
 from argosy.deploy.chaos.components import NODE, LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 from argosy.deploy.nodes import disks
+from argosy.files import atomic_file
 
 FILLER_FILE_PREFIX: Final = ".argosy-chaos-fill"
 CHUNK_BYTES: Final = 1 << 20
@@ -92,8 +92,7 @@ class FillDiskFault:
         """Delete this fault's filler files, and end its simulation of full disks."""
         controls.write_control_files(cluster, fault.settings["controlled"])
         for directory in fault.settings["filled"]:
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(f"{directory}/{FILLER_FILE_PREFIX}-{fault.id}")
+            atomic_file.remove(f"{directory}/{FILLER_FILE_PREFIX}-{fault.id}")
 
 
 def bytes_to_fill(directory: str, percent: float) -> int:

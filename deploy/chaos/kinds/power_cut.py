@@ -22,7 +22,7 @@ from argosy.deploy.chaos.kinds.kill import kill_components
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import build_network
-from argosy.deploy.nodes import disk_shutdown, disks
+from argosy.deploy.nodes import disk_shutdown, disks, image_recovery
 
 EXIT_TIMEOUT_S: Final = 30.0
 BOOT_TIMEOUT_S: Final = 30.0
@@ -71,8 +71,10 @@ class PowerCutFault:
             opened = [stack.enter_context(disk_shutdown.open_disk(directory)) for directory in directories]
             holds.hold(cluster.layout, fault.targets)
             build_network(cluster.layout, cluster.config).disconnect_members(fault.targets)
-            for name, pid in _find_survivors(fault, fault.targets).items():
-                if cluster.get_component(name).category != NODE:  # A node boots with a new network namespace.
+            for name, (pid, _) in fault.settings["processes"].items():
+                if cluster.get_component(name).category == NODE:
+                    image_recovery.record_power_cut(cluster.layout, name)
+                else:  # Unlike a node, an etcd member keeps its network namespace.
                     _discard_unsent_data_on_exit(pid)
             for fd, directory in zip(opened, directories, strict=True):
                 disk_shutdown.shut_down(fd, directory)

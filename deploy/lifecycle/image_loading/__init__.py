@@ -23,6 +23,7 @@ from argosy.deploy.lifecycle.cluster_nodes import running_pids, runtime_socket
 from argosy.deploy.lifecycle.launch import SLOW_POLL_S, LaunchError, format_log_tail
 from argosy.deploy.linux import directory_lock, netns, time_limits
 from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 
@@ -113,7 +114,8 @@ def sync_node(layout: Layout, wanted: Catalog, node: str, should_abort: Callable
 
     def sync(socket: str) -> None:
         with directory_lock.lock_directory(layout.node_dir(node), give_up=should_abort) as lock:
-            failures[:] = node_sync.sync_node_images(layout, wanted, node, Ctr(socket, [lock]))
+            ctr = Ctr(socket, [lock], disks.node_data_dir(layout, node))
+            failures[:] = node_sync.sync_node_images(layout, wanted, node, ctr)
 
     call_with_containerd(layout, node, sync, should_abort)
     return failures
@@ -164,9 +166,10 @@ def load_images(
     wanted = [node.name for node in (map(config.get_node, nodes) if nodes else config.nodes) if node.should_run]
     for node in wanted:
         for archive in archives:
-            call_with_containerd(layout, node, functools.partial(_import_archive, archive), should_abort)
+            work = functools.partial(_import_archive, archive, disks.node_data_dir(layout, node))
+            call_with_containerd(layout, node, work, should_abort)
     return wanted
 
 
-def _import_archive(archive: str, socket: str) -> None:
-    Ctr(socket).import_images(archive)
+def _import_archive(archive: str, var_dir: str, socket: str) -> None:
+    Ctr(socket, var_dir=var_dir).import_images(archive)

@@ -1,0 +1,60 @@
+"""Discards a node's images and containers if it lost power while it was unpacking an image.
+
+containerd cannot tell which layers are incomplete, so the node starts without any, as CRI-O does after an unclean
+shutdown. The built-in and loaded images are then imported again, and the kubelet pulls the others. Volumes are kept.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from pathlib import Path
+from typing import Final
+
+from argosy import logs
+from argosy.deploy.images import node_sync
+from argosy.deploy.nodes import disks
+from argosy.deploy.spec.cluster import NodeConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.files import atomic_file, mounts, open_files
+from argosy.files.unpack_markers import MARKER_DIR
+
+BOOT_ID_PATH: Final = "/proc/sys/kernel/random/boot_id"
+
+log = logs.get("deploy.image_recovery")
+
+
+def record_power_cut(layout: Layout, name: str) -> None:
+    """Record that a node is about to lose its unsynced data. Raises OSError."""
+    _boot_id_file(layout, name).unlink(missing_ok=True)
+
+
+def recover_images(layout: Layout, node: NodeConfig) -> None:
+    """Make the images on a stopped node's own disk safe to use. Raises CommandError or OSError."""
+    if not node.disk_bytes:
+        return
+    var_dir, boot_file = disks.node_data_dir(layout, node.name), _boot_id_file(layout, node.name)
+    disks.ensure_disk(var_dir, node.disk_bytes)
+    markers, boot_id = Path(var_dir, MARKER_DIR), Path(BOOT_ID_PATH).read_bytes()
+    discarded = f"{markers.parent}.discarded"
+    if found := list(markers.glob("*")):
+        if boot_file.exists() and boot_file.read_bytes() == boot_id:
+            open_files.sync_file_system(var_dir)  # Only the processes died, so the layers are in the page cache.
+            for marker in found:
+                atomic_file.remove(str(marker))
+        else:
+            log.warning("discarding images, because the node lost power while it unpacked one", node=node.name)
+            node_sync.remove_checkpoint(layout, node.name)
+            mounts.remove_tree(discarded)
+            os.rename(markers.parent, discarded)
+            atomic_file.sync_parent(discarded)
+    mounts.remove_tree(discarded)
+    with contextlib.suppress(FileExistsError):
+        os.makedirs(markers)
+        markers.parent.chmod(0o711)  # as containerd creates it
+    atomic_file.write(str(boot_file), boot_id, 0o600)
+
+
+def _boot_id_file(layout: Layout, name: str) -> Path:
+    """Return the file that holds the host's boot ID for as long as the node has lost no unsynced data."""
+    return Path(layout.node_dir(name), "cached-boot-id")
