@@ -21,6 +21,7 @@ from argosy.deploy.chaos.kinds import get_fault_kind, power_cut
 from argosy.deploy.chaos.pods.api import PodChaos
 from argosy.deploy.chaos.pods.injected import report_healed
 from argosy.deploy.chaos.pods.probe import TrafficProbe
+from argosy.deploy.chaos.pods.volume_files import build_corrupt_fault
 from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.chaos.vocabulary import split_names
 from argosy.deploy.spec.layout import Layout
@@ -265,6 +266,28 @@ class Chaos:
     def slow_disk(self, *names: str, sync_ms: float, for_s: float = 0.0) -> Injected:
         """Add `sync_ms` milliseconds to each disk sync of an etcd member."""
         return self._inject("slow-disk", names, for_s, sync_ms=sync_ms)
+
+    def corrupt(
+        self,
+        target: str,
+        *,
+        path: str = "",
+        mode: str = "flip",
+        amount: int | None = None,
+        files: int = 1,
+        seed: int | None = None,
+        namespace: str = "default",
+    ) -> Injected:
+        """Damage files on the local-path or emptyDir volumes of a pod, or on `pvc/NAME`. This cannot be healed.
+
+        `seed` chooses up to `files` of the files that `path` matches, a glob in the pod or in the PVC.
+        The mode `flip` flips `amount` bits in each, by default one. `truncate` removes the last `amount` bytes, by
+        default at most 4096. The pod and its node may be down.
+        """
+        self.before_component_fault()
+        settings = {"path": path, "mode": mode, "amount": amount, "files": files, "seed": seed}
+        fault = build_corrupt_fault(self._cluster(), target, namespace, **settings)
+        return self._inject(fault.kind, fault.targets, 0.0, **fault.settings)
 
     def skew_clock(self, *names: str, skew_s: float, for_s: float = 0.0) -> Injected:
         """Shift the wall clock of the target processes by `skew_s` seconds."""

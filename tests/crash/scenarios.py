@@ -48,6 +48,7 @@ NOT_SWEPT = {
     "chaos bandwidth": "It is another name for `chaos rate`.",
     "chaos api": "It makes one API request, which creates an object or does not.",
     "store keep": "Its start state takes minutes to make. test_diverged_members.py kills it at each stage instead.",
+    "chaos corrupt": "It damages the user's files on purpose, and keeps no state.",
     "chaos probe": "It only sends requests to the user's pods.",
     **{
         f"chaos pod {effect}": "It creates one object, which `chaos status` lists and `chaos heal` deletes."

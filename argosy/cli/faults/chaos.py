@@ -65,6 +65,7 @@ def register(app: typer.Typer) -> None:
         "bandwidth": limit_bandwidth,
         "fill-disk": fill_disk,
         "slow-disk": slow_disk,
+        "corrupt": corrupt,
         "skew-clock": skew_clock,
         "random": inject_random_faults,
         "status": status,
@@ -238,6 +239,36 @@ def slow_disk(
 ) -> None:
     """Slow down the disk syncs of etcd members."""
     _inject(name, "slow-disk", targets, {"sync_ms": parse_duration_flag(by, "--by") * 1000}, for_, dry_run)
+
+
+def corrupt(
+    target: Annotated[str, typer.Argument(help="A pod's name, or pvc/NAME.")],
+    path: Annotated[
+        str, typer.Option(help="Directory or glob in the pod or PVC, such as '/data/*.log'. [default: all files]")
+    ] = "",
+    mode: Annotated[str, typer.Option(help="flip (bits) or truncate (the end of the file).")] = "flip",
+    amount: Annotated[
+        int | None, typer.Option(help="Bits to flip, or bytes to remove. [default: 1 bit, or up to 4096 bytes]")
+    ] = None,
+    files: Annotated[int, typer.Option(help="Number of matching files to damage, chosen at random.")] = 1,
+    seed: Annotated[int | None, typer.Option(help="Seed that chooses the damage. [default: random]")] = None,
+    namespace: Annotated[str, typer.Option("-n", "--namespace", help="Namespace of the pod or PVC.")] = "default",
+    dry_run: DryRunOption = False,
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Flip bits in a volume's files, or truncate them.
+
+    The damage cannot be healed. The volume must be a local-path PVC or an emptyDir, and its pod or node may be down.
+    """
+    from argosy.deploy.chaos import inject
+    from argosy.deploy.chaos.pods.volume_files import build_corrupt_fault
+    from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.layout import Layout
+
+    namespaces.enter_if_rootless(layout := Layout(name))
+    settings = {"path": path, "mode": mode, "amount": amount, "files": files, "seed": seed}
+    fault = build_corrupt_fault(inject.load_cluster(layout), target, namespace, **settings)
+    _inject(name, fault.kind, list(fault.targets), dict(fault.settings), "", dry_run)
 
 
 def skew_clock(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.deploy.chaos.fault import FaultError, FaultKind
+from argosy.deploy.chaos.kinds.corrupt import CorruptFault
 from argosy.deploy.chaos.kinds.delay import DelayFault
 from argosy.deploy.chaos.kinds.fill_disk import FillDiskFault
 from argosy.deploy.chaos.kinds.kill import KillFault
@@ -29,6 +30,7 @@ FAULT_KINDS: Final[tuple[FaultKind, ...]] = (
     RateLimitFault(),
     FillDiskFault(),
     SlowDiskFault(),
+    CorruptFault(),
     SkewClockFault(),
 )
 

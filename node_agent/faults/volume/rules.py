@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import functools
 import os
-from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
 from msgspec import Struct
+
+from argosy.objects.chaos.path_globs import matches_glob
 
 ALLOCATE: Final = "allocate"
 """A method in addition to those of FUSE, which every access has that needs free space."""
@@ -79,16 +79,3 @@ class Rule(Struct, frozen=True):
 def clean_path(path: str) -> str:
     """Return a mount's path in absolute form, without repeated or trailing slashes."""
     return os.path.normpath("/" + path.lstrip("/"))
-
-
-@functools.lru_cache(maxsize=1024)
-def matches_glob(pattern: str, path: str) -> bool:
-    """Return whether a path matches a glob in which only a `**` component spans directories."""
-    names = path.split("/")
-    consumed = {0}
-    for part in (f"{pattern}/*" if pattern.endswith("/**") else pattern).split("/"):
-        if part == "**" and consumed:
-            consumed = set(range(min(consumed), len(names) + 1))
-        else:
-            consumed = {count + 1 for count in consumed if count < len(names) and fnmatchcase(names[count], part)}
-    return len(names) in consumed

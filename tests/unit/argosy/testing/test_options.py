@@ -2,6 +2,8 @@
 
 import pytest
 
+from argosy.testing import Cluster, leftovers
+
 pytest_plugins = ["pytester"]
 
 TEST = """
@@ -56,3 +58,17 @@ def test_no_hits_warning_is_an_error_only_by_name(
     pytester.makepyfile("import warnings, argosy.chaos\ndef test_it(): warnings.warn(argosy.chaos.NoHitsWarning())")
     result = pytester.runpytest_inprocess("-p", "no:cacheprovider", "--assert=plain", "-W", flag)
     result.assert_outcomes(passed=passes, failed=not passes)
+
+
+def test_disks_are_requested_in_the_configuration_or_on_the_command_line(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    commands: list[str] = []
+    monkeypatch.setattr(Cluster, "argosy", lambda _, *words, **options: commands.append(" ".join(words)) or "{}")
+    monkeypatch.setattr(Cluster, "_start_recording", lambda _: None)
+    monkeypatch.setattr(leftovers, "remove_leftovers", lambda: None)
+    pytester.makeini("[pytest]\nargosy_node_disk = 2Gi\nargosy_store_disk = 3Gi")
+    pytester.makeconftest("import pytest\n@pytest.fixture(scope='session')\ndef cluster_kubectl(): return 'kubectl'")
+    pytester.makepyfile("def test_it(cluster): pass")
+    pytester.runpytest_inprocess("-p", "no:cacheprovider", "--argosy-cluster=nodes", "--argosy-store-disk=1Gi")
+    assert "--node-disk 2Gi --store-disk 1Gi" in commands[0]
