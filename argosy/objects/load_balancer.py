@@ -20,6 +20,7 @@ CLEANUP_FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
 """Every cloud's controller uses this finalizer, so only `ANNOUNCED_CONDITION` shows that Argosy manages a Service."""
 EXCLUDE_NODE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 SOURCE_RANGES_ANNOTATION: Final = "service.beta.kubernetes.io/load-balancer-source-ranges"
+AWS_TYPE_ANNOTATION: Final = "service.beta.kubernetes.io/aws-load-balancer-type"
 ANNOUNCED_CONDITION: Final = "argosy.dev/Announced"
 """The Service condition whose message is the name of the node that serves its address, or empty if there is none."""
 RELEASING_REASON: Final = "Releasing"
@@ -51,13 +52,22 @@ def node_from_lease_name(name: str) -> str:
     return name.removesuffix(LEASE_SUFFIX) if name.endswith(LEASE_SUFFIX) else ""
 
 
+def is_for_another_controller(service: JsonObject) -> bool:
+    """Return whether a Service asks for another load balancer than the cluster's default one.
+
+    AWS's annotation predates `loadBalancerClass`. Upstream: cloud-provider-aws, `isLBExternal`.
+    """
+    is_external = meta.annotations(service).get(AWS_TYPE_ANNOTATION) in ("external", "nlb-ip")
+    return is_external or bool(meta.spec(service).get("loadBalancerClass"))
+
+
 def needs_address(service: JsonObject) -> bool:
     """Return whether Argosy should give this Service a load balancer address.
 
-    The Service must have the type LoadBalancer, have no loadBalancerClass, and not be in deletion.
+    The Service must have the type LoadBalancer, not be for another controller, and not be in deletion.
     """
-    spec = meta.spec(service)
-    return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass") and not meta.is_deleting(service)
+    is_balanced = meta.spec(service).get("type") == "LoadBalancer"
+    return is_balanced and not is_for_another_controller(service) and not meta.is_deleting(service)
 
 
 def is_managed_by_argosy(service: JsonObject) -> bool:

@@ -235,7 +235,7 @@ class ServiceLbController(Controller):
 
     async def _release(self, service: JsonObject) -> float | None:
         # A status update may have dropped the condition and kept the finalizer.
-        served = bool(self._pools) and not meta.spec(service).get("loadBalancerClass")
+        served = bool(self._pools) and not load_balancer.is_for_another_controller(service)
         if CLEANUP_FINALIZER not in meta.finalizers(service) or not (
             served or load_balancer.is_managed_by_argosy(service)
         ):
@@ -246,9 +246,12 @@ class ServiceLbController(Controller):
             return RETRY_DELAY_S
         finalizers = [each for each in meta.finalizers(service) if each != CLEANUP_FINALIZER]
         others = conditions.without_condition(meta.status(service).get("conditions") or (), ANNOUNCED_CONDITION)
+        # The controller that takes over may already have published its hostname.
+        entries = (meta.status(service).get("loadBalancer") or {}).get("ingress") or ()
+        kept = [each for each in entries if each.get("hostname") and load_balancer.is_for_another_controller(service)]
         change: JsonObject = {
             "metadata": {"finalizers": finalizers},
-            "status": {"loadBalancer": {"ingress": None}, "conditions": others or None},
+            "status": {"loadBalancer": {"ingress": kept or None}, "conditions": others or None},
         }
         await self._patch(service, change)
         self.events.event(service, "Normal", "DeletedLoadBalancer", "Deleted load balancer")

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Final, TypeVar
 
 from argosy.network_policy.policy import PolicyPort
-from argosy.objects import endpoint_slice, meta, selectors
+from argosy.objects import endpoint_slice, load_balancer, meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.names import NameIndex
@@ -148,6 +148,8 @@ def _no_address(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
         return []
     class_ = spec.get("loadBalancerClass")
     message = f"it is handled by load balancer class {class_}" if class_ else ""
+    if not class_ and load_balancer.is_for_another_controller(service):
+        message = f"its annotation {load_balancer.AWS_TYPE_ANNOTATION} leaves it to the AWS Load Balancer Controller"
     evidence = (message or last_event_message(snapshot, service, "SyncLoadBalancerFailed"),)
     command = snapshot.kubectl_command(
         meta.namespace(service), "port-forward", format_object_name(service), f":{spec['ports'][0]['port']}"

@@ -304,6 +304,25 @@ async def test_another_class_keeps_its_finalizer_and_address(world: World, lan: 
     await assert_left_alone(world, cloud_managed_service(loadBalancerClass="example.com/cloud"))
 
 
+@scene(run_on_lan)
+async def test_aws_annotation_leaves_a_service_to_its_controller(world: World, lan: Lan) -> None:
+    obj = cloud_managed_service()
+    obj["metadata"]["annotations"] = {load_balancer.AWS_TYPE_ANNOTATION: "external"}
+    await assert_left_alone(world, obj)
+
+
+@scene(run_on_lan)
+async def test_service_is_handed_over_to_the_aws_controller(world: World, lan: Lan) -> None:
+    world.api.put("services", service())
+    await world.settle(4.0)
+    theirs = {"loadBalancer": {"ingress": [{"hostname": "lb.example"}]}}
+    annotations = {load_balancer.AWS_TYPE_ANNOTATION: "nlb-ip"}
+    world.api.change("services", "default/web", {"metadata": {"annotations": annotations}, "status": theirs})
+    await world.settle(10.0)
+    obj = get_service(world)
+    assert (lan.holders("10.77.200.1"), meta.finalizers(obj), obj["status"]) == ([], [], theirs)
+
+
 @scene(run_on_lan, pool=())
 async def test_without_a_pool_a_clouds_finalizer_stays(world: World, lan: Lan) -> None:
     await assert_left_alone(world, cloud_managed_service())
