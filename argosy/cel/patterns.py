@@ -45,6 +45,9 @@ class Match(Protocol):
 class Pattern(Protocol):
     """The subset of `re.Pattern` that callers use."""
 
+    @property
+    def groups(self) -> int: ...
+
     def search(self, text: str) -> Match | None: ...
 
     def finditer(self, text: str) -> Iterator[Match]: ...

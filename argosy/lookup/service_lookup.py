@@ -27,18 +27,22 @@ class NoReadyEndpoint(Exception):
 
 
 class ServiceLookup:
-    """Resolves Service names from EndpointSlice and Service informers, which the caller must start."""
+    """Resolves Service names from EndpointSlice and Service informers, which the caller must start.
 
-    def __init__(self, slices: Informer, services: Informer | None = None) -> None:
+    Without a `cluster_domain`, any domain after `.svc` counts as the cluster's.
+    """
+
+    def __init__(self, slices: Informer, services: Informer | None = None, cluster_domain: str = "") -> None:
         self._slices, self._services = slices, services
+        self._domain = cluster_domain.lower().strip(".")
         slices.add_index(_INDEX, index_by_service)
         if services is not None:
             services.add_index(_ADDRESS_INDEX, index_by_cluster_ip)
 
     @classmethod
-    def from_informers(cls, informers: InformerFactory) -> ServiceLookup:
+    def from_informers(cls, informers: InformerFactory, cluster_domain: str = "") -> ServiceLookup:
         """Create a ServiceLookup that uses the factory's EndpointSlice and Service informers."""
-        return cls(informers.informer(*ENDPOINT_SLICES), informers.informer("", "v1", "services"))
+        return cls(informers.informer(*ENDPOINT_SLICES), informers.informer("", "v1", "services"), cluster_domain)
 
     async def wait_synced(self) -> None:
         """Wait until the EndpointSlice and Service informers have loaded their caches."""
@@ -113,7 +117,12 @@ class ServiceLookup:
         """
         if self._services is not None and (owners := self._services.by_index(_ADDRESS_INDEX, host)):
             return meta.key(owners[0]), ""
-        match host.lower().removesuffix(".").split("."):
+        name = host.lower().removesuffix(".")
+        # No search path completes a name that ends with a dot or already has a domain.
+        is_complete = host.endswith(".") or "svc" in name.split(".")[2:-1]
+        if is_complete and self._domain and not name.endswith(f".svc.{self._domain}"):
+            return "", ""
+        match name.split("."):
             case [name, namespace, "svc", *_]:
                 return f"{namespace}/{name}", ""
             case [pod, name, namespace, "svc", *_]:

@@ -19,6 +19,7 @@ class Config(NodeAutoscalerConfig):
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
     identity: str = option("", "identity for leader election (default: host name and a random ID)")
+    cluster_domain: str = option("cluster.local", "the cluster's DNS domain")
 
     leader_elect_lease_duration: float = option(
         15.0, "seconds without a lease renewal before another replica takes over"
@@ -47,7 +48,7 @@ class Config(NodeAutoscalerConfig):
     vertical_pod_autoscaling: bool = option(False, "enable the controller for VerticalPodAutoscaler custom resources")
     webhook_listen: str = option(
         "",
-        "IP:PORT of the admission webhook that applies VPA recommendations to new pods",
+        "IP:PORT of the admission webhooks of the VPA and KEDA",
         needs=("webhook_certificate", "webhook_key", "ca"),
     )
     webhook_certificate: str = option("", "PEM file of the webhook's serving certificate", needs=("webhook_key",))

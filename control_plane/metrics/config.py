@@ -41,6 +41,7 @@ class Config:
     )
     prometheus_token_file: str = option("", "file with the bearer token for Prometheus")
     prometheus_header: tuple[str, ...] = option((), "extra request headers for Prometheus, NAME=VALUE,…")
+    cluster_domain: str = option("cluster.local", "the cluster's DNS domain")
     metrics_relist_interval: float = option(30.0, "seconds between refreshes of the list of Prometheus series")
     adapter_config: str = option(
         "kube-system/metrics-adapter",

@@ -51,7 +51,7 @@ class MetricsServer:
         self._informers = InformerFactory(client, host, lean=True)
         self._nodes = self._informers.of(client.nodes)
         self._pods = self._informers.metadata_informer("", "v1", "pods")
-        self._services = ServiceLookup.from_informers(self._informers)
+        self._services = ServiceLookup.from_informers(self._informers, config.cluster_domain)
         self._settings = self._informers.of(
             client.configmaps, fields=f"metadata.name={config.adapter_config.partition('/')[2]}"
         )
@@ -116,23 +116,23 @@ class MetricsServer:
                     if not failing:
                         log.warning("cannot list Prometheus series", error=error)
                     failing = True
-                    self._report_prometheus_error(error)
+                    message = (
+                        f"cannot refresh the list of metrics from Prometheus, keeping the previous list: {error}"
+                    )
+                    self._warn("PrometheusAway", message)
+                except RuleError as error:
+                    self._warn("InvalidRules", f"invalid rules: {error}")
             try:
                 async with asyncio.timeout(self._config.metrics_relist_interval):
                     await self._changed.wait()
             except TimeoutError:
                 continue
 
-    def _report_prometheus_error(self, error: PrometheusError) -> None:
-        """Report a Prometheus failure as an Event, since clients only see that a metric is missing."""
+    def _warn(self, reason: str, message: str) -> None:
+        """Report a failure as an Event on the ConfigMap, since clients only see that a metric is missing."""
         settings = self._settings.get(self._config.adapter_config)
         if settings is not None:
-            self._events.event(
-                settings,
-                "Warning",
-                "PrometheusAway",
-                f"cannot refresh the list of metrics from Prometheus, keeping the previous list: {error}",
-            )
+            self._events.event(settings, "Warning", reason, message)
 
     def _configured(self, settings: JsonObject) -> None:
         if meta.key(settings) != self._config.adapter_config:

@@ -16,6 +16,7 @@ from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import (
+    CLUSTER_DOMAIN,
     CONTROLLERS_PORT,
     EXTERNALGRPC_PORT,
     HOLLOW_LABEL,
@@ -334,6 +335,7 @@ def _metrics(
         "argosy.control_plane.metrics",
         *("--listen", join_host_port(item.ip, METRICS_PORT), "--server-certificate", f"{pki}/metrics-server.crt"),
         *("--server-key", f"{pki}/metrics-server.key", "--component-pids-file", layout.component_pids_file),
+        *_custom_domain(config),
         *_client(layout, config, topology, item, name, "metrics"),
     )
     probe = TlsProbe(item.ip, METRICS_PORT, f"{pki}/admin", f"{pki}/ca.crt")
@@ -349,11 +351,16 @@ def _autoscaler(
         *("--webhook-certificate", f"{pki}/vpa-webhook.crt", "--webhook-key", f"{pki}/vpa-webhook.key"),
         *(("--node-provider", f"unix:{layout.node_groups_socket}") if config.node_groups else ()),
         *(_externalgrpc(layout, item) if config.serves_externalgrpc else ()),
+        *_custom_domain(config),
         *_client(layout, config, topology, item, name, "autoscaler"),
     ]
     return ProcessSpec(
         name, "autoscaler", python_command("argosy.control_plane.autoscaler", *flags), namespace=item.namespace
     )
+
+
+def _custom_domain(config: ClusterConfig) -> tuple[str, ...]:
+    return () if config.cluster_domain == CLUSTER_DOMAIN else ("--cluster-domain", config.cluster_domain)
 
 
 def _externalgrpc(layout: Layout, item: ControlPlaneLocation) -> tuple[str, ...]:

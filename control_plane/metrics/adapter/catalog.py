@@ -4,18 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Final
 
-from argosy.control_plane.metrics.adapter.rules import AdapterRules, Rule
-from argosy.kinds import KINDS
+from argosy.control_plane.metrics.adapter.resources import ResourceMapper, qualified_name, singular_name
+from argosy.control_plane.metrics.adapter.rules import AdapterRules, Rule, RuleError
 from argosy.wire.prometheus import SeriesSignature
-
-LISTABLE_RESOURCES: Final = tuple(
-    f"{kind.plural}.{kind.group}" if kind.group else kind.plural for kind in KINDS.all if "list" in kind.verbs
-)
-"""The resources for which a rule's template produces a label. If two get the same label, the first one wins.
-That happens with `events`, which is in two API groups.
-"""
 
 
 @dataclass(frozen=True)
@@ -24,6 +16,10 @@ class MetricSource:
 
     rule: Rule
     series: str
+    namespace_label: str
+    """The label that holds the namespace, or "" if the rule maps none."""
+    label: str = ""
+    """The label that holds the name of a custom metric's object."""
 
 
 @dataclass(frozen=True)
@@ -36,28 +32,51 @@ class MetricCatalog:
     """The sources of external metrics, by metric name."""
 
 
-def build_catalog(rules: AdapterRules, series_by_rule: Mapping[Rule, Iterable[SeriesSignature]]) -> MetricCatalog:
+def _resolve_overrides(rule: Rule, mapper: ResourceMapper) -> dict[str, str]:
+    """Return the resource of each label in a rule's overrides. Raises RuleError if the cluster lacks one."""
+    found = {}
+    for label, (name, group) in rule.overrides.items():
+        resource = mapper.find(name, group)
+        if resource is None:
+            missing = f"{name}.{group}" if group else name
+            raise RuleError(f"{rule.path}.resources.overrides.{label}: the cluster has no resource {missing}")
+        found[label] = qualified_name(resource)
+    return found
+
+
+def _map_labels(
+    rule: Rule, overrides: Mapping[str, str], labels: Iterable[str], mapper: ResourceMapper
+) -> dict[str, str]:
+    """Return the label to query for each resource that one of `labels` names."""
+    found = {}
+    for label in labels:
+        if label in overrides:
+            found[overrides[label]] = label
+        elif (parts := rule.parse_label(label)) and (resource := mapper.find(*parts)):
+            found[qualified_name(resource)] = rule.format_label(singular_name(resource), resource.group)
+    return found | {resource: label for label, resource in overrides.items() if resource in found}
+
+
+def build_catalog(
+    rules: AdapterRules, series_by_rule: Mapping[Rule, Iterable[SeriesSignature]], mapper: ResourceMapper
+) -> MetricCatalog:
     """Build the catalogue from the series that `series_by_rule` holds for each rule.
 
     If two rules produce the same metric, the last wins, so a user's rules override the default rules before them.
+    Raises RuleError if a rule names a resource that the cluster lacks.
     """
     custom: dict[tuple[str, str], MetricSource] = {}
     external: dict[str, MetricSource] = {}
-    for rule in rules.custom:
-        by_label = {
-            label: resource
-            for resource in reversed(LISTABLE_RESOURCES)
-            if (label := rule.label_for_resource(resource))
-        }
-        by_label |= {label: resource for resource, label in rule.labels_by_resource.items()}
+    for rule in (*rules.custom, *rules.external):
+        overrides, is_external = _resolve_overrides(rule, mapper), rule in rules.external
+        by_override = (label for label, resource in overrides.items() if resource == "namespaces")
+        namespace_label = next(by_override, rule.format_label("namespace", ""))
         for series, labels in series_by_rule.get(rule, ()):
             if not series or not rule.accepts_series(series) or not (metric := rule.metric_name(series)):
                 continue
-            for label in labels:
-                if label in by_label:
-                    custom[by_label[label], metric] = MetricSource(rule, series)
-    for rule in rules.external:
-        for series, _ in series_by_rule.get(rule, ()):
-            if series and rule.accepts_series(series) and (metric := rule.metric_name(series)):
-                external[metric] = MetricSource(rule, series)
+            if is_external:
+                external[metric] = MetricSource(rule, series, namespace_label)
+                continue
+            for resource, label in _map_labels(rule, overrides, labels, mapper).items():
+                custom[resource, metric] = MetricSource(rule, series, namespace_label, label)
     return MetricCatalog(custom, external)

@@ -6,17 +6,16 @@ Upstream: sigs.k8s.io/custom-metrics-apiserver, prometheus-adapter `pkg/custom-p
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from argosy import logs
+from argosy import discovery, logs
 from argosy.client import Client
 from argosy.control_plane.aggregated.calls import ApiResource
 from argosy.control_plane.metrics.adapter.catalog import MetricCatalog, MetricSource, build_catalog
+from argosy.control_plane.metrics.adapter.resources import ResourceMapper, qualified_name
 from argosy.control_plane.metrics.adapter.rules import AdapterRules
 from argosy.host import Clock
-from argosy.kinds import KINDS
 from argosy.objects import errors, meta, quantity
 from argosy.objects.selectors import Operator, Selector
 from argosy.objects.times import rfc3339
@@ -29,6 +28,8 @@ CUSTOM_METRICS_GROUP: Final = "custom.metrics.k8s.io"
 EXTERNAL_METRICS_GROUP: Final = "external.metrics.k8s.io"
 ALL_OBJECTS: Final = "*"
 MAX_OBJECTS: Final = 5000
+_WITHOUT_NAMESPACE: Final = ("namespaces", "nodes", "persistentvolumes")
+"""The only resources that prometheus-adapter treats as cluster-scoped."""
 
 LabelMatcher = tuple[str, str, str]
 
@@ -61,6 +62,7 @@ class PrometheusAdapter:
         self._clock = clock
         self._prometheus = prometheus
         self._lookback_s = lookback_s
+        self._mapper = ResourceMapper()
         self.rules = rules
         self.catalog = MetricCatalog()
 
@@ -72,14 +74,22 @@ class PrometheusAdapter:
     async def refresh_catalog(self) -> None:
         """Rebuild the catalogue of available custom and external metrics from the series that Prometheus lists.
 
-        Raises PrometheusError if Prometheus cannot be queried, in which case the previous catalogue stays in use.
+        Raises PrometheusError if Prometheus cannot be queried, and RuleError if a rule names a resource that the
+        cluster lacks. The previous catalogue then stays in use.
         """
+        try:
+            self._mapper = ResourceMapper((await discovery.discover(self._client)).resources)
+        except errors.ApiError as error:
+            log.warning("cannot discover the cluster's resources; using the previous list", error=error.message)
+        config = self.rules
         prometheus, now = self._prometheus(), self._clock.now()
-        rules, series_by_query = (*self.rules.custom, *self.rules.external), dict[str, list[SeriesSignature]]()
+        rules, series_by_query = (*config.custom, *config.external), dict[str, list[SeriesSignature]]()
         # Run each distinct query once, since the default rules derive different metrics from the same series.
         for query in dict.fromkeys(rule.series_query for rule in rules):
             series_by_query[query] = await prometheus.list_series([query], now - self._lookback_s, now)
-        self.catalog = build_catalog(self.rules, {rule: series_by_query[rule.series_query] for rule in rules})
+        if config is self.rules:
+            series = {rule: series_by_query[rule.series_query] for rule in rules}
+            self.catalog = build_catalog(config, series, self._mapper)
 
     async def get_custom_metric(
         self, version: str, target: CustomMetricTarget, metric: str, objects: Selector, labels: Selector
@@ -90,25 +100,37 @@ class PrometheusAdapter:
         If `target.name` is `*`, the label selector `objects` chooses the objects. `labels` filters the metric's
         Prometheus series. Raises ApiError if the metric is not found.
         """
-        source = self.catalog.custom.get((target.resource, metric))
-        if source is None:
-            raise _not_found(f"the server could not find the metric {metric} for {target.resource}")
-        names = await self._names(target, objects)
-        label = source.rule.label_for_resource(target.resource)
-        values: dict[str, Sample] = {}
-        if names:
-            matchers = [(label, "=~", "|".join(re.escape(name) for name in names)), *selector_to_matchers(labels)]
-            if target.namespace:
-                matchers.insert(
-                    0, (source.rule.label_for_resource("namespaces") or "namespace", "=", target.namespace)
+        plural, _, group = target.resource.partition(".")
+        resource = self._mapper.find(plural, group)
+        source = self.catalog.custom.get((qualified_name(resource), metric)) if resource else None
+        missing = f"the server could not find the metric {metric} for {target.resource}"
+        if (
+            resource is None
+            or source is None
+            or bool(target.namespace) == (qualified_name(resource) in _WITHOUT_NAMESPACE)
+        ):
+            raise _not_found(missing)
+        matchers = selector_to_matchers(labels)
+        if target.namespace:
+            if not source.namespace_label:
+                raise _not_found(
+                    f"{missing}: {source.rule.path} has no namespace label; map one in resources.overrides"
                 )
-            found = await self._query(source, matchers, label)
-            # Drop infinite values, which are meaningless. Keep NaN: an idle pod's averages are 0 / 0.
-            known = [value for value in found if not math.isinf(value.value)]
-            values = {value.labels.get(label, ""): value for value in known}
+            matchers.append((source.namespace_label, "=", target.namespace))
+        names = await self._names(resource, target, objects)
+        if not names:
+            raise _not_found(missing)
+        matchers.append((source.label, "=~" if names[1:] else "=", "|".join(names)))
+        found = await self._query(source, matchers, source.label)
+        # Drop infinite values, which are meaningless. Keep NaN: an idle pod's averages are 0 / 0.
+        values = {each.labels.get(source.label, ""): each for each in found if not math.isinf(each.value)}
         if target.name != ALL_OBJECTS and target.name not in values:
-            raise _not_found(f"the server could not find the metric {metric} for {target.resource} {target.name}")
-        items = [self._item(version, target, name, metric, labels, values[name]) for name in names if name in values]
+            raise _not_found(f"{missing} {target.name}")
+        items = [
+            _build_item(version, _describe(resource, target.namespace, name), metric, labels, values[name])
+            for name in names
+            if name in values
+        ]
         return {
             "kind": "MetricValueList",
             "apiVersion": f"{CUSTOM_METRICS_GROUP}/{version}",
@@ -123,7 +145,10 @@ class PrometheusAdapter:
             raise _not_found(f"the server could not find the metric {metric}")
         matchers = selector_to_matchers(labels)
         if source.rule.namespaced:
-            matchers.insert(0, (source.rule.label_for_resource("namespaces") or "namespace", "=", namespace))
+            if not source.namespace_label:
+                hint = "map one in resources.overrides, or set resources.namespaced: false"
+                raise errors.internal(f"unable to fetch metrics: {source.rule.path} has no namespace label; {hint}")
+            matchers.append((source.namespace_label, "=", namespace))
         found = await self._query(source, matchers, "")
         for value in found:
             if not math.isfinite(value.value):
@@ -152,43 +177,20 @@ class PrometheusAdapter:
             log.warning("Prometheus query failed", query=promql, error=error)
             raise errors.internal(f"unable to fetch metrics: {error}") from None
 
-    async def _names(self, target: CustomMetricTarget, selector: Selector) -> list[str]:
+    async def _names(
+        self, resource: discovery.ApiResource, target: CustomMetricTarget, selector: Selector
+    ) -> list[str]:
         if target.name != ALL_OBJECTS:
             return [target.name]
-        plural, _, group = target.resource.partition(".")
-        kind = KINDS.get_by_resource(group, plural)
-        if kind is None:
-            raise _not_found(f"the server could not find the resource {target.resource}")
-        found = await self._client.resource(group, kind.version, plural).list(
+        found = await self._client.resource(resource.group, resource.version, resource.plural).list(
             namespace=target.namespace, labels=str(selector), limit=MAX_OBJECTS
         )
         return [meta.name(obj) for obj in found.items]
 
-    def _item(
-        self, version: str, target: CustomMetricTarget, name: str, metric: str, labels: Selector, value: Sample
-    ) -> JsonObject:
-        plural, _, group = target.resource.partition(".")
-        kind = KINDS.get_by_resource(group, plural)
-        described = {
-            "kind": kind.kind if kind is not None else plural,
-            **({"namespace": target.namespace} if target.namespace else {}),
-            "name": name,
-            "apiVersion": f"/{kind.version}" if kind is not None and not group else f"{group}/v1",
-        }
-        item: JsonObject = {"describedObject": described}
-        if version == "v1beta1":
-            item["metricName"] = metric
-        else:
-            item["metric"] = {
-                "name": metric,
-                **({} if labels.matches_everything else {"selector": _label_selector(labels)}),
-            }
-        return {**item, "timestamp": rfc3339(value.timestamp_s), "value": format_quantity(value.value)}
-
     def custom_resources(self) -> list[ApiResource]:
         """Return the discovery entries of custom.metrics.k8s.io, one per resource and metric."""
         return [
-            ApiResource(f"{resource}/{metric}", "MetricValueList", _is_namespaced(resource), ("get",))
+            ApiResource(f"{resource}/{metric}", "MetricValueList", resource not in _WITHOUT_NAMESPACE, ("get",))
             for resource, metric in sorted(self.catalog.custom)
         ]
 
@@ -200,11 +202,22 @@ class PrometheusAdapter:
         ]
 
 
-def _is_namespaced(resource: str) -> bool:
-    """Return whether a resource is namespaced. Unknown ones are assumed to be, as most custom resources are."""
-    plural, _, group = resource.partition(".")
-    kind = KINDS.get_by_resource(group, plural)
-    return kind is None or kind.namespaced
+def _describe(resource: discovery.ApiResource, namespace: str, name: str) -> JsonObject:
+    # Upstream writes `/v1` for the core group.
+    found = {"kind": resource.kind, "name": name, "apiVersion": f"{resource.group}/{resource.version}"}
+    return {**found, "namespace": namespace} if namespace else found
+
+
+def _build_item(version: str, described: JsonObject, metric: str, labels: Selector, value: Sample) -> JsonObject:
+    item: JsonObject = {"describedObject": described}
+    if version == "v1beta1":
+        item["metricName"] = metric
+    else:
+        item["metric"] = {
+            "name": metric,
+            **({} if labels.matches_everything else {"selector": _label_selector(labels)}),
+        }
+    return {**item, "timestamp": rfc3339(value.timestamp_s), "value": format_quantity(value.value)}
 
 
 def selector_to_matchers(selector: Selector) -> list[LabelMatcher]:
@@ -218,9 +231,9 @@ def selector_to_matchers(selector: Selector) -> list[LabelMatcher]:
             case Operator.NOT_EQUALS:
                 result.append((item.key, "!=", values[0]))
             case Operator.IN:
-                result.append((item.key, "=~", "|".join(re.escape(value) for value in values)))
+                result.append((item.key, "=~", "|".join(values)))
             case Operator.NOT_IN:
-                result.append((item.key, "!~", "|".join(re.escape(value) for value in values)))
+                result.append((item.key, "!~", "|".join(values)))
             case Operator.EXISTS:
                 result.append((item.key, "!=", ""))
             case Operator.NOT_EXISTS:
@@ -233,8 +246,8 @@ def selector_to_matchers(selector: Selector) -> list[LabelMatcher]:
 
 
 def format_quantity(value: float) -> str:
-    """Format a value as a quantity rounded to thousandths. NaN becomes 0, as in prometheus-adapter."""
-    return quantity.format_milli(0 if math.isnan(value) else round(value * 1000))
+    """Format a value as a quantity cut to thousandths. NaN becomes 0, as in prometheus-adapter."""
+    return quantity.format_milli(0 if math.isnan(value) else int(value * 1000))
 
 
 def _label_selector(selector: Selector) -> Mapping[str, object]:

@@ -74,7 +74,7 @@ class ScaledJobController(Controller[Config]):
             self.informer(TRIGGER_AUTHENTICATIONS).get,
             self.informer(CLUSTER_TRIGGER_AUTHENTICATIONS).get,
         )
-        services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
+        services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES), self.config.cluster_domain)
         self.poller = TriggerPoller(credentials, self.http, self.network, services, self.host.clock)
 
     @property

@@ -86,7 +86,7 @@ class ScaledObjectController(WorkloadScaler):
         self._objects = self.informer(self.objects)
         self._objects.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
         self._histories: dict[str, ScalingHistory] = {}
-        services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
+        services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES), self.config.cluster_domain)
         self.poller = TriggerPoller(
             self.make_credential_resolver(), self.http, self.network, services, self.host.clock, self.queue.add_after
         )

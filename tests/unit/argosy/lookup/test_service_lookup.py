@@ -17,10 +17,12 @@ async def test_names_of_services_and_of_their_pods(world: World) -> None:
     metadata = {"name": "a", "namespace": "data", "labels": {"kubernetes.io/service-name": "kafka"}}
     world.api.put("endpointslices", {"metadata": metadata, "endpoints": endpoints, "ports": [{"port": 9092}]})
     informers = InformerFactory(world.client, world.host)
-    lookup = ServiceLookup.from_informers(informers)
+    lookup = ServiceLookup.from_informers(informers, "cluster.local")
     informers.start()
     try:
         await lookup.wait_synced()
+        for name in ("kafka.data.svc.cluster.lcoal", "kafka.data.svc.cluster", "kafka.data.svc.", "kafka.data."):
+            assert lookup.resolve(name, 80) == (name, 80)
         assert lookup.endpoints("kafka.data", 80) == [("10.244.0.1", 9092), ("10.244.0.2", 9092)]
         for name in ("kafka-2.kafka.data", "kafka-2.kafka.data.svc.cluster.local"):
             assert lookup.resolve(name, 9093) == ("10.244.0.2", 9093)

@@ -142,11 +142,7 @@ async def test_custom_metric_for_one_object_with_a_metric_selector(
         "v1beta2", CustomMetricTarget("default", "services", "web"), "kube_load", EVERYTHING, labels
     )
     (query,) = prometheus.queries
-    assert query == (
-        'max(kube_load{namespace="default",service=~"web",code!="500",verb=~"get|li\\\\.st"}) by (service)'
-    ) or query == (
-        'max(kube_load{namespace="default",service=~"web",verb=~"get|li\\\\.st",code!="500"}) by (service)'
-    )
+    assert query == 'max(kube_load{code!="500",verb=~"get|li.st",namespace="default",service="web"}) by (service)'
     assert found["items"][0]["value"] == "250m"
     prometheus.set_result()
     with pytest.raises(ApiError) as failure:
@@ -160,7 +156,7 @@ async def test_custom_metric_for_one_object_with_a_metric_selector(
 async def test_external_metrics(adapter: PrometheusAdapter, prometheus: FakePrometheus) -> None:
     prometheus.set_result(({"namespace": "default"}, "42"))
     found = await adapter.get_external_metric("default", "queue_length", selectors.parse("queue=mail"))
-    assert prometheus.queries == ['sum(queue_length{namespace="default",queue="mail"}) by ()']
+    assert prometheus.queries == ['sum(queue_length{queue="mail",namespace="default"}) by ()']
     assert [item["value"] for item in found["items"]] == ["42"]
     prometheus.body = json.dumps(
         {"status": "success", "data": {"resultType": "scalar", "result": [NOW, "7"]}}
@@ -186,6 +182,35 @@ async def test_non_namespaced_external_metrics_ignore_the_namespace(
     found = await adapter.get_external_metric("default", "queue_length", selectors.parse("queue=mail"))
     assert prometheus.queries == ['sum(queue_length{queue="mail"}) by ()']
     assert [item["value"] for item in found["items"]] == ["42"]
+
+
+@scene(run)
+async def test_rule_without_a_namespace_label_serves_nothing(
+    adapter: PrometheusAdapter, prometheus: FakePrometheus
+) -> None:
+    custom = {**CONFIG["rules"][0], "resources": {"overrides": {"pod": {"resource": "pod"}}}}
+    adapter.set_rules(
+        parse_rules({"rules": [custom], "externalRules": [{**CONFIG["externalRules"][0], "resources": {}}]})
+    )
+    await adapter.refresh_catalog()
+    with pytest.raises(ApiError, match="no namespace label") as of_pods:
+        await adapter.get_custom_metric("v1beta2", PODS, "http_requests_per_second", WEB, EVERYTHING)
+    with pytest.raises(ApiError, match="no namespace label") as external:
+        await adapter.get_external_metric("default", "queue_length", EVERYTHING)
+    assert (of_pods.value.code, external.value.code, prometheus.queries) == (404, 500, [])
+
+
+@scene(run)
+async def test_singular_resource_and_label_values_with_hyphens(
+    adapter: PrometheusAdapter, prometheus: FakePrometheus
+) -> None:
+    query = 'x{pod="<<.LabelValuesByName.pod>>"}'
+    adapter.set_rules(parse_rules({"rules": [{**CONFIG["rules"][0], "metricsQuery": query}]}))
+    await adapter.refresh_catalog()
+    prometheus.set_result(({"pod": "web-0"}, "1.9999"))
+    target = CustomMetricTarget("default", "pod", "web-0")
+    found = await adapter.get_custom_metric("v1beta2", target, "http_requests_per_second", EVERYTHING, EVERYTHING)
+    assert (prometheus.queries, found["items"][0]["value"]) == (['x{pod="web-0"}'], "1999m")
 
 
 @scene(run)
