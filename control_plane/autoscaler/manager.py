@@ -2,20 +2,33 @@
 
 from __future__ import annotations
 
+import asyncio
+from pathlib import Path
+
 from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT_CRD
+from argosy.control_plane.autoscaler.event_driven.keda_admission import KedaAdmission
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController, connect_to_hpa_controller
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.registration.crd_installer import install_crds
 from argosy.control_plane.autoscaler.registration.unserved import UnservedKindReporter
+from argosy.control_plane.autoscaler.registration.webhook_configuration import (
+    KEDA_PATH,
+    VPA_PATH,
+    build_keda_configuration,
+    build_vpa_configuration,
+    register_webhooks,
+)
+from argosy.control_plane.autoscaler.registration.webhook_server import WebhookServer
 from argosy.control_plane.autoscaler.vertical import vpa_crds
 from argosy.control_plane.autoscaler.vertical.admission_controller import AdmissionController
 from argosy.control_plane.autoscaler.vertical.recommender import Recommender
 from argosy.control_plane.autoscaler.vertical.updater import Updater
+from argosy.control_plane.autoscaler.vertical.vpa_validation import review_vpa
 from argosy.controller import Context, Controller, run_controllers
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.host import Host
@@ -49,6 +62,30 @@ class AutoscalerManager:
         await LeaderElector(self._client, self._host, lease).run(self._lead)
 
     async def _lead(self) -> None:
+        config, server, keda = self._config, WebhookServer(), KedaAdmission(self._client)
+        if not config.webhook_listen or not (config.vertical_pod_autoscaling or config.keda_scaling):
+            await self._run_controllers(server, keda)
+            return
+        # The webhooks come before the CRDs, so that even the first object is validated.
+        ca_pem = await asyncio.to_thread(Path(config.ca).read_text, "ascii")
+        async with server.listening(config.webhook_listen, config.webhook_certificate, config.webhook_key):
+            if config.vertical_pod_autoscaling:
+                server.reviews[VPA_PATH] = review_vpa
+                await register_webhooks(self._client, build_vpa_configuration(config.webhook_listen, ca_pem))
+            if config.keda_scaling:
+                server.reviews[KEDA_PATH] = keda.review
+                await register_webhooks(self._client, build_keda_configuration(config.webhook_listen, ca_pem))
+            await self._run_controllers(server, keda)
+
+    async def _run_controllers(self, server: WebhookServer, keda: KedaAdmission) -> None:
+        def connect(controllers: list[Controller[Config]]) -> None:
+            connect_to_hpa_controller(controllers)
+            for each in controllers:
+                if isinstance(each, AdmissionController):
+                    each.server = server
+                elif isinstance(each, KedaController):
+                    keda.controller = each
+
         kinds = list(HPA_CONTROLLERS)
         if self._config.vertical_pod_autoscaling:
             await install_crds(self._client, vpa_crds.VPA_CRDS)
@@ -66,6 +103,4 @@ class AutoscalerManager:
             from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 
             kinds.append(NodeAutoscaler)
-        await run_controllers(
-            Context(self._config, self._host, self._client, lean=True), kinds, connect_to_hpa_controller
-        )
+        await run_controllers(Context(self._config, self._host, self._client, lean=True), kinds, connect)

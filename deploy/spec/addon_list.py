@@ -187,6 +187,9 @@ ALL_ADDONS: Final = (
         "keda",
         "serves KEDA's ScaledObjects and ScaledJobs",
         ProcessFlagSwitch("autoscaler", "--keda-scaling"),
+        objects=(
+            ("admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations", "argosy-keda-admission", ""),
+        ),
         crd_names=(
             "scaledobjects.keda.sh",
             "scaledjobs.keda.sh",

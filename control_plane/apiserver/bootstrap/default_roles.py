@@ -197,6 +197,8 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),
         rule("create", "admissionregistration.k8s.io", "mutatingwebhookconfigurations"),
         rule("get patch", "admissionregistration.k8s.io", "mutatingwebhookconfigurations", "vpa-webhook-config"),
+        rule("create", "admissionregistration.k8s.io", "validatingwebhookconfigurations"),
+        rule("get patch", "admissionregistration.k8s.io", "validatingwebhookconfigurations", "argosy-keda-admission"),
         rule("get list", ("custom.metrics.k8s.io", "external.metrics.k8s.io"), "*"),
         rule("get list watch update delete", "", "nodes"),
         rule(READ_VERBS, "", "namespaces persistentvolumeclaims persistentvolumes limitranges"),

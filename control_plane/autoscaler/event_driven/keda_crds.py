@@ -152,7 +152,9 @@ _SCALED_OBJECT_STATUS: Final = _object(
 )
 _STRATEGY: Final = _object(
     {
-        **_texts("strategy", "customScalingRunningJobPercentage", "multipleScalersCalculation"),
+        "strategy": _enum("default", "custom", "accurate", "eager"),
+        "multipleScalersCalculation": _enum("min", "avg", "sum", "max"),
+        "customScalingRunningJobPercentage": _TEXT,
         "customScalingQueueLengthDeduction": _NUMBER,
         "pendingPodConditions": _list(_TEXT),
     }
@@ -162,9 +164,13 @@ _SCALED_JOB_SPEC: Final = _object(
         "jobTargetRef": {**_ANY, "properties": {"template": _object({"metadata": _ANY, "spec": _ANY})}},
         "pollingInterval": _count(1),
         **dict.fromkeys(("successfulJobsHistoryLimit", "failedJobsHistoryLimit"), _count(0)),
-        **dict.fromkeys(("minReplicaCount", "maxReplicaCount"), _count(0)),
-        **_texts("rolloutStrategy", "envSourceContainerName"),
-        "rollout": _object(_texts("strategy", "propagationPolicy")),
+        "minReplicaCount": _count(0),
+        "maxReplicaCount": _count(1),
+        "envSourceContainerName": _TEXT,
+        "rolloutStrategy": _enum("gradual", "immediate"),
+        "rollout": _object(
+            {"strategy": _enum("gradual", "immediate"), "propagationPolicy": _enum("foreground", "background")}
+        ),
         "scalingStrategy": _STRATEGY,
         "triggers": _TRIGGERS,
     },

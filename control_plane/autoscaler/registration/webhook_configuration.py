@@ -1,4 +1,4 @@
-"""Register the VPA's mutating admission webhook with the API server."""
+"""Register the admission webhooks of the VPA and KEDA with the API server."""
 
 from __future__ import annotations
 
@@ -15,13 +15,22 @@ from argosy.objects.types import JsonObject
 log = logs.get("autoscaler.registration.webhook_configuration")
 
 WEBHOOK_CONFIG_NAME: Final = "vpa-webhook-config"
+KEDA_CONFIG_NAME: Final = "argosy-keda-admission"
+"""KEDA's chart installs `keda-admission`, which this name leaves free."""
+VPA_PATH: Final = "/mutate"
+KEDA_PATH: Final = "/validate"
 TIMEOUT_S: Final = 5
+_KEDA_WEBHOOKS: Final = {
+    "vscaledobject.kb.io": "scaledobjects",
+    "vscaledjob.kb.io": "scaledjobs",
+    "vstriggerauthentication.kb.io": "triggerauthentications",
+    "vsclustertriggerauthentication.kb.io": "clustertriggerauthentications",
+}
 
 
-async def register_webhook(client: Client, url: str, ca_pem: str) -> None:
-    """Register the webhook at `url`, retrying until that succeeds. `ca_pem` is the PEM of its CA."""
-    wanted = build_webhook_configuration(url, ca_pem)
-    resource = ("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations")
+async def register_webhooks(client: Client, wanted: JsonObject) -> None:
+    """Create or update a webhook configuration, retrying until that succeeds."""
+    resource = ("admissionregistration.k8s.io", "v1", f"{wanted['kind'].lower()}s")
     while True:
         try:
             await create_or_patch(client, resource, wanted)
@@ -31,30 +40,42 @@ async def register_webhook(client: Client, url: str, ca_pem: str) -> None:
         await asyncio.sleep(MAX_RETRY_S)
 
 
-def build_webhook_configuration(url: str, ca_pem: str) -> JsonObject:
-    """Build the MutatingWebhookConfiguration. Its failurePolicy is Ignore, so it never blocks a pod."""
+def _build_rule(group: str, version: str, plural: str, *operations: str) -> JsonObject:
+    return {"apiGroups": [group], "apiVersions": [version], "operations": list(operations), "resources": [plural]}
+
+
+def _build_webhook(name: str, url: str, ca_pem: str, *rules: JsonObject) -> JsonObject:
+    """Build a webhook. As upstream, its failurePolicy is Ignore, so an outage blocks no request."""
     return {
-        "apiVersion": "admissionregistration.k8s.io/v1",
-        "kind": "MutatingWebhookConfiguration",
-        "metadata": {"name": WEBHOOK_CONFIG_NAME},
-        "webhooks": [
-            {
-                "name": "vpa.k8s.io",
-                "admissionReviewVersions": ["v1"],
-                "clientConfig": {"url": url, "caBundle": base64.b64encode(ca_pem.encode()).decode()},
-                "failurePolicy": "Ignore",
-                "matchPolicy": "Equivalent",
-                "sideEffects": "None",
-                "timeoutSeconds": TIMEOUT_S,
-                "rules": [
-                    {
-                        "apiGroups": [""],
-                        "apiVersions": ["v1"],
-                        "operations": ["CREATE"],
-                        "resources": ["pods"],
-                        "scope": "Namespaced",
-                    }
-                ],
-            }
-        ],
+        "name": name,
+        "admissionReviewVersions": ["v1"],
+        "clientConfig": {"url": url, "caBundle": base64.b64encode(ca_pem.encode()).decode()},
+        "failurePolicy": "Ignore",
+        "matchPolicy": "Equivalent",
+        "sideEffects": "None",
+        "timeoutSeconds": TIMEOUT_S,
+        "rules": list(rules),
     }
+
+
+def _build_configuration(kind: str, name: str, webhooks: list[JsonObject]) -> JsonObject:
+    metadata = {"name": name}
+    return {"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": metadata, "webhooks": webhooks}
+
+
+def build_vpa_configuration(address: str, ca_pem: str) -> JsonObject:
+    """Build the VPA's MutatingWebhookConfiguration for a server at `address`, whose CA is `ca_pem`."""
+    pods = {**_build_rule("", "v1", "pods", "CREATE"), "scope": "Namespaced"}
+    vpas = _build_rule("autoscaling.k8s.io", "*", "verticalpodautoscalers", "CREATE", "UPDATE")
+    webhook = _build_webhook("vpa.k8s.io", f"https://{address}{VPA_PATH}", ca_pem, pods, vpas)
+    return _build_configuration("MutatingWebhookConfiguration", WEBHOOK_CONFIG_NAME, [webhook])
+
+
+def build_keda_configuration(address: str, ca_pem: str) -> JsonObject:
+    """Build KEDA's ValidatingWebhookConfiguration for a server at `address`, whose CA is `ca_pem`."""
+    url = f"https://{address}{KEDA_PATH}"
+    webhooks = [
+        _build_webhook(name, url, ca_pem, _build_rule("keda.sh", "v1alpha1", plural, "CREATE", "UPDATE"))
+        for name, plural in _KEDA_WEBHOOKS.items()
+    ]
+    return _build_configuration("ValidatingWebhookConfiguration", KEDA_CONFIG_NAME, webhooks)

@@ -13,8 +13,13 @@ from typing import Final
 from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.registration.webhook_configuration import register_webhook
-from argosy.control_plane.autoscaler.vertical.admission_webhook import WEBHOOK_PATH, AdmissionWebhook
+from argosy.control_plane.autoscaler.registration.webhook_configuration import (
+    VPA_PATH,
+    build_vpa_configuration,
+    register_webhooks,
+)
+from argosy.control_plane.autoscaler.registration.webhook_server import WebhookServer
+from argosy.control_plane.autoscaler.vertical.admission_webhook import AdmissionWebhook
 from argosy.control_plane.autoscaler.vertical.owners import OwnerCache
 from argosy.control_plane.autoscaler.vertical.recommender import VERTICAL_POD_AUTOSCALERS
 from argosy.control_plane.autoscaler.vertical.target_selectors import TargetSelectorCache
@@ -58,6 +63,8 @@ class AdmissionController(Controller[Config]):
     name = "vpa-admission"
     watches = (VERTICAL_POD_AUTOSCALERS, LIMIT_RANGES)
     writes = (LEASES,)
+    server: WebhookServer
+    """The listening server, which the manager sets before the controller runs."""
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
@@ -78,21 +85,13 @@ class AdmissionController(Controller[Config]):
         return (self._serve,) if self.config.webhook_listen else ()
 
     async def _serve(self) -> None:
-        config = self.config
-        serving = asyncio.ensure_future(
-            self._webhook.serve(config.webhook_listen, config.webhook_certificate, config.webhook_key)
-        )
-        try:
-            ca_pem = await asyncio.to_thread(Path(config.ca).read_text, "ascii")
-            while not serving.done():
-                # Register every time: an unregistered webhook is never called, so pods would be evicted for nothing.
-                await register_webhook(self._client, f"https://{config.webhook_listen}{WEBHOOK_PATH}", ca_pem)
-                await self._renew_lease()
-                await asyncio.wait([serving], timeout=LEASE_PERIOD_S)
-            await serving
-        finally:
-            serving.cancel()
-            await asyncio.gather(serving, return_exceptions=True)
+        self.server.reviews[VPA_PATH] = self._webhook.review
+        ca_pem = await asyncio.to_thread(Path(self.config.ca).read_text, "ascii")
+        while True:
+            # Register every time: an unregistered webhook is never called, so pods would be evicted for nothing.
+            await register_webhooks(self._client, build_vpa_configuration(self.config.webhook_listen, ca_pem))
+            await self._renew_lease()
+            await asyncio.sleep(LEASE_PERIOD_S)
 
     async def _renew_lease(self) -> None:
         resource, now = self.writer(LEASES), rfc3339_micro(self.host.clock.now())

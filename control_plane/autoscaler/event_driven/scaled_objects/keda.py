@@ -29,7 +29,11 @@ from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import 
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa import build_hpa, get_hpa_name
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa_metrics import HpaMetrics, get_owner_key
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa_writer import HpaWriter
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject, parse_keda_scaled_object
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import (
+    ScaledObject,
+    get_scale_target,
+    parse_keda_scaled_object,
+)
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import (
     ORIGINAL_REPLICAS_FIELD,
     build_paused_status,
@@ -56,12 +60,17 @@ HPA_OWNERSHIP_ANNOTATION: Final = "validations.keda.sh/hpa-ownership"
 HPA_TRANSFER_ANNOTATION: Final = "scaledobject.keda.sh/transfer-hpa-ownership"
 SLOW_POLL_S: Final = 2.0
 TARGET_INDEX: Final = "target"
+HPA_NAME_INDEX: Final = "HPA name"
 
 
 def _by_target(obj: JsonObject) -> Iterable[str]:
     reference = meta.spec(obj).get("scaleTargetRef") or {}
     group = str(reference.get("apiVersion") or "apps/v1").rpartition("/")[0]
     return (f"{meta.namespace(obj)}/{group}/{reference.get('kind') or 'Deployment'}/{reference.get('name')}",)
+
+
+def _by_hpa_name(obj: JsonObject) -> Iterable[str]:
+    return (f"{meta.namespace(obj)}/{get_hpa_name(obj)}",)
 
 
 class KedaController(ScaledObjectController):
@@ -88,6 +97,7 @@ class KedaController(ScaledObjectController):
         self._autoscalers = self.informer(HORIZONTAL_POD_AUTOSCALERS)
         for informer in (self._autoscalers, self._objects):
             informer.add_index(TARGET_INDEX, _by_target)
+        self._objects.add_index(HPA_NAME_INDEX, _by_hpa_name)
         self._operators = self.informer(OPERATOR_LEASES)
         self._hpa_writer = HpaWriter(self.writer(HORIZONTAL_POD_AUTOSCALERS), self._autoscalers)
         self.hpa_metrics = HpaMetrics(self.host.clock, self.queue.add)
@@ -138,7 +148,7 @@ class KedaController(ScaledObjectController):
         if item is None:
             self.stop_polling(key)
             return None
-        if is_keda_operator_running(self._operators, self.host.clock):
+        if self.defers_to_operator():
             self.stop_polling(key)
             return OPERATOR_TIMEOUT_S
         if meta.is_deleting(item):
@@ -152,7 +162,7 @@ class KedaController(ScaledObjectController):
 
         A paused ScaledObject has no HPA and is not polled. Its workload is set to the paused replica count, if any.
         """
-        self._check_target_conflicts(item, scaled)
+        self._check_target_conflicts(item)
         if scaled.restores_replicas and await self._record_original_replicas(item, target):
             return CACHE_SYNC_DELAY_S
         if not scaled.is_paused:
@@ -192,21 +202,51 @@ class KedaController(ScaledObjectController):
             return scaled.polling_s
         return min(scaled.polling_s, self.config.horizontal_pod_autoscaler_sync_period)
 
-    def _check_target_conflicts(self, item: JsonObject, scaled: ScaledObject) -> None:
-        """Check that no other autoscaler manages the workload of the ScaledObject `item`, as KEDA's `verifyHpas`
-        does.
+    def defers_to_operator(self) -> bool:
+        """Return whether a real KEDA operator is running, to which all keda.sh objects are left."""
+        return is_keda_operator_running(self._operators, self.host.clock)
 
-        Raises InvalidTriggerError if an older ScaledObject targets the workload, if another HPA does and is not
-        annotated to skip this check, or if another HPA has the name that the ScaledObject needs.
+    def _list_others(self, item: JsonObject, index: str, keys: Iterable[str]) -> list[JsonObject]:
+        found = (each for key in keys for each in self._objects.by_index(index, key))
+        return [each for each in found if meta.name(each) != meta.name(item) and not meta.is_deleting(each)]
+
+    def check_rivals(self, item: JsonObject) -> None:
+        """Check, for admission, that nothing else manages a ScaledObject's workload or its HPA.
+
+        Raises InvalidTriggerError otherwise.
         """
-        target, (place,) = scaled.target, _by_target(item)
-        workload = f"workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"
+        for other in self._list_others(item, TARGET_INDEX, _by_target(item)):
+            raise _already_managed(item, other)
+        for other in self._list_others(item, HPA_NAME_INDEX, _by_hpa_name(item)):
+            raise InvalidTriggerError(
+                f"the HPA '{get_hpa_name(item)}' is already managed by the ScaledObject '{meta.name(other)}'"
+            )
+        self._check_hpas(item)
+
+    def _check_target_conflicts(self, item: JsonObject) -> None:
+        """Check that no other autoscaler manages a ScaledObject's workload, since admission may have been skipped.
+
+        Raises InvalidTriggerError if an older ScaledObject or a foreign HPA targets the workload, or if another HPA
+        has the name that the ScaledObject needs.
+        """
+        first = min([item, *self._list_others(item, TARGET_INDEX, _by_target(item))], key=_age)
+        if first is not item:
+            raise _already_managed(item, first)
+        owned, named = self._check_hpas(item), self._find_hpa(item)
+        if named is not None and named not in owned and not meta.is_controlled_by(named, item):
+            raise InvalidTriggerError(
+                f"the hpa '{meta.name(named)}' already exists: set another name in "
+                "spec.advanced.horizontalPodAutoscalerConfig"
+            )
+
+    def _check_hpas(self, item: JsonObject) -> list[JsonObject]:
+        """Return the HPAs of a ScaledObject's workload that it owns or takes over, as in KEDA's `verifyHpas`.
+
+        Raises InvalidTriggerError if there is another that is not annotated to skip this check.
+        """
+        workload, (place,) = _describe_workload(item), _by_target(item)
         transfers = meta.annotations(item).get(HPA_TRANSFER_ANNOTATION) == "true"
         wanted = ((meta.spec(item).get("advanced") or {}).get("horizontalPodAutoscalerConfig") or {}).get("name")
-        others = [other for other in self._objects.by_index(TARGET_INDEX, place) if not meta.is_deleting(other)]
-        first = min(others, key=_age, default=item)
-        if meta.uid(first) != meta.uid(item):
-            raise InvalidTriggerError(f"the {workload} is already managed by the ScaledObject '{meta.name(first)}'")
         owned = []
         for hpa in self._autoscalers.by_index(TARGET_INDEX, place):
             owners = [(owner.get("kind"), owner.get("name")) for owner in meta.owner_references(hpa)]
@@ -219,12 +259,7 @@ class KedaController(ScaledObjectController):
                     if transfers
                     else f"the {workload} is already managed by the hpa '{meta.name(hpa)}'"
                 )
-        named = self._find_hpa(item)
-        if named is not None and named not in owned and not meta.is_controlled_by(named, item):
-            raise InvalidTriggerError(
-                f"the hpa '{meta.name(named)}' already exists: set another name in "
-                "spec.advanced.horizontalPodAutoscalerConfig"
-            )
+        return owned
 
     async def _record_original_replicas(self, item: JsonObject, target: ScaleTarget) -> bool:
         """Add the finalizer and record the target's original replica count, before the target is first scaled.
@@ -272,6 +307,17 @@ def connect_to_hpa_controller(controllers: Sequence[Controller[Config]]) -> None
     for each in controllers:
         if isinstance(each, HorizontalPodAutoscalerController):
             each.trigger_metrics = metrics
+
+
+def _describe_workload(item: JsonObject) -> str:
+    target = get_scale_target(meta.spec(item))
+    return f"workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"
+
+
+def _already_managed(item: JsonObject, other: JsonObject) -> InvalidTriggerError:
+    return InvalidTriggerError(
+        f"the {_describe_workload(item)} is already managed by the ScaledObject '{meta.name(other)}'"
+    )
 
 
 def _is_troubled(poll: PollResult) -> bool:

@@ -103,9 +103,8 @@ def parse_keda_scaled_object(item: JsonObject) -> ScaledObject:
         raise InvalidTriggerError(
             f"spec.fallback.behavior: {FORMULA_FALLBACK_BEHAVIOR!r} needs spec.advanced.scalingModifiers"
         )
-    target = {"apiVersion": "apps/v1", "kind": "Deployment", **_given(spec["scaleTargetRef"])}
     return ScaledObject(
-        target,
+        get_scale_target(spec),
         tuple(spec["triggers"]),
         float(spec.get("pollingInterval") or DEFAULT_POLLING_S),
         limits,
@@ -124,17 +123,27 @@ def parse_keda_scaled_object(item: JsonObject) -> ScaledObject:
     )
 
 
-def _given(reference: JsonObject) -> JsonObject:
-    return {key: value for key, value in reference.items() if value}
+def get_scale_target(spec: JsonObject) -> JsonObject:
+    """Return the scaleTargetRef of a keda.sh ScaledObject's spec, with the default apiVersion and kind."""
+    given = {key: value for key, value in spec["scaleTargetRef"].items() if value}
+    return {"apiVersion": "apps/v1", "kind": "Deployment", **given}
 
 
-def _limits(spec: JsonObject) -> ScalingLimits:
-    least, idle = int(spec.get("minReplicaCount") or 0), spec.get("idleReplicaCount")
-    most, cooldown = int(spec.get("maxReplicaCount") or DEFAULT_MAX_REPLICAS), spec.get("cooldownPeriod")
+def check_replica_counts(spec: JsonObject) -> None:
+    """Check a keda.sh ScaledObject's replica counts. Raises InvalidTriggerError if they contradict each other."""
+    # KEDA compares with the HPA's minimum, which is 1 for an explicit 0.
+    least = max(1, int(spec["minReplicaCount"])) if spec.get("minReplicaCount") is not None else 0
+    most, idle = int(spec.get("maxReplicaCount") or DEFAULT_MAX_REPLICAS), spec.get("idleReplicaCount")
     if least > most:
         raise InvalidTriggerError(f"MinReplicaCount={least} must be less than MaxReplicaCount={most}")
     if idle is not None and int(idle) >= least:
         raise InvalidTriggerError(f"IdleReplicaCount={idle} must be less than MinReplicaCount={least}")
+
+
+def _limits(spec: JsonObject) -> ScalingLimits:
+    check_replica_counts(spec)
+    least, idle = int(spec.get("minReplicaCount") or 0), spec.get("idleReplicaCount")
+    most, cooldown = int(spec.get("maxReplicaCount") or DEFAULT_MAX_REPLICAS), spec.get("cooldownPeriod")
     return ScalingLimits(
         least,
         most,

@@ -10,7 +10,7 @@ import pytest
 from argosy.chaos_mesh import crds as chaos_mesh
 from argosy.control_plane.autoscaler.event_driven import argosy_crd as event_driven
 from argosy.control_plane.autoscaler.event_driven import keda_crds
-from argosy.control_plane.autoscaler.registration.webhook_configuration import WEBHOOK_CONFIG_NAME
+from argosy.control_plane.autoscaler.registration.webhook_configuration import KEDA_CONFIG_NAME, WEBHOOK_CONFIG_NAME
 from argosy.control_plane.autoscaler.vertical import admission_controller
 from argosy.control_plane.autoscaler.vertical import vpa_crds as vertical
 from argosy.control_plane.controllers.snapshot import crds as snapshots
@@ -76,7 +76,7 @@ def test_addon_list_names_the_objects_that_processes_create() -> None:
     )
     assert {kind for item in ALL_ADDONS for kind in item.crd_names} == {meta.name(item) for item in made}
     objects = {reference[3] for item in ALL_ADDONS for reference in item.objects}
-    assert {LEASE_NAME, WEBHOOK_CONFIG_NAME, admission_controller.LEASE_NAME} < objects
+    assert {LEASE_NAME, KEDA_CONFIG_NAME, WEBHOOK_CONFIG_NAME, admission_controller.LEASE_NAME} < objects
 
 
 def test_clusters_of_earlier_releases_have_metrics(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
