@@ -199,10 +199,9 @@ def _find_unhealthy(
     for group in pod.group_by_problem(snapshot, pods):
         verdict = pod.diagnose_pod(snapshot, group[0])
         more = f"; {pluralize(len(group) - 1, 'more pod')} with the same problem" if group[1:] else ""
-        yield (
-            "Pod",
-            _explanation(group[0], RuleResult(verdict.summary + more, pod.diagnose_pod_group(snapshot, group))),
-        )
+        caveat = ", but it has a problem" if verdict.sounds_healthy else ""
+        result = RuleResult(verdict.summary + caveat + more, pod.diagnose_pod_group(snapshot, group))
+        yield "Pod", _explanation(group[0], result)
 
 
 def _is_reported_under_owner(snapshot: Snapshot, obj: JsonObject) -> bool:

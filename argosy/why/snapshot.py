@@ -328,6 +328,14 @@ class Snapshot:
             key=lambda event: (to_unix_seconds(last_event_timestamp(event)), meta.resource_version(event).zfill(20)),
         )
 
+    def has_warning(self, obj: JsonObject) -> bool:
+        """Return whether an object has a Warning event. One request serves all objects, unlike for `events_for`."""
+        namespace = meta.namespace(obj)
+        is_cluster_wide = ObjectLookup(object_kind(obj)) in self._complete
+        self.has_fetched("Event", "" if is_cluster_wide else namespace, fields="type=Warning")
+        events = self._events.get((str(obj.get("kind", "")), namespace, meta.name(obj)), ())
+        return any(each.get("type") == "Warning" for each in events)
+
     def events_with_reason(self, namespace: str, reason: str) -> list[JsonObject]:
         """Return the events with this reason about any object in a namespace, or in all if it is empty."""
         self.has_fetched("Event", namespace, fields=_field("reason", reason))

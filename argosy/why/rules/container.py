@@ -167,7 +167,9 @@ class ContainerDiagnoser:
         if running is None:
             return []
         found = self.find_unknown_sub_paths()
-        for event in reversed(self._events("Unhealthy") if self.spec.get("livenessProbe") else ()):
+        if not self.spec.get("livenessProbe") or not self.snapshot.has_warning(self.pod):
+            return found
+        for event in reversed(self._events("Unhealthy")):
             message = str(event.get("message"))
             is_of_this_run = to_unix_seconds(last_event_timestamp(event)) >= to_unix_seconds(running.get("startedAt"))
             if is_of_this_run and "Liveness probe errored" in message and warnings.is_recent(self.snapshot, event):

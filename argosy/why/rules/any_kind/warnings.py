@@ -52,6 +52,8 @@ def find_current_warning(snapshot: Snapshot, obj: JsonObject, *, looks_healthy: 
     A later Event from the same source supersedes it, and so does a change of the object. If the object
     `looks_healthy`, a later status does too.
     """
+    if not snapshot.has_warning(obj):
+        return None
     latest = {_source(each): each for each in snapshot.events_for(obj)}
     since_s = max(last_change_s(obj), _last_transition_s(obj) if looks_healthy else 0.0)
     if object_kind(obj) == "Pod":

@@ -40,6 +40,9 @@ def _spec_text(pod: JsonObject) -> str:
 def uses_node_dns(pod: JsonObject) -> bool:
     """Return whether a pod has the node's resolver although its dnsPolicy reads as if it had the cluster's."""
     spec = meta.spec(pod)
+    # A static control plane pod has Service names in its flags, but never resolves them.
+    if meta.is_mirror(pod) or spec.get("hostAliases") or (spec.get("dnsConfig") or {}).get("nameservers"):
+        return False
     return bool(spec.get("hostNetwork")) and spec.get("dnsPolicy", "ClusterFirst") == "ClusterFirst"
 
 

@@ -18,6 +18,7 @@ from tests.unit.argosy.why.objects import (
     condition,
     crash_loop_status,
     deployment,
+    event,
     node,
     pod,
     running_status,
@@ -218,3 +219,12 @@ async def test_writes_that_only_raise_the_generation_are_found_in_earlier_versio
     assert await diagnose((1, "a"), (2, "b"), (3, "b")) == ([], 2)
     assert await diagnose((9, "a")) == ([], 1)
     assert await diagnose((1, "a"), (2, "a")) == ([], 0)
+
+
+@scene(virtual_time)
+async def test_warnings_of_all_namespaces_cost_one_request() -> None:
+    pods = [pod(metadata={"namespace": f"team-{at}"}) for at in range(50)]
+    warning = event(pods[7], "Broken", "no disk", metadata={"namespace": "team-7"})
+    api = FakeClient([node(), warning, *pods])
+    assert [each.namespace for each in await live.unwell(api, None)] == ["team-7"]
+    assert sum(call.startswith("Event") for call in api.calls) < 5
