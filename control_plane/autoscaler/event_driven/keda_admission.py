@@ -72,6 +72,20 @@ def _validate_modifiers_and_fallback(spec: JsonObject) -> Iterator[str]:
         yield "error validating target in ScalingModifiers: it must be a number greater than 0"
 
 
+def _find_unusable_triggers(spec: JsonObject) -> Iterator[str]:
+    """Yield the settings that KEDA admits but then fails to scale with.
+
+    Earlier releases scaled with them, so the controller still does, and only new uses are rejected.
+    """
+    for trigger in spec["triggers"]:
+        given = trigger["metadata"]
+        if trigger["type"] in RESOURCE_TRIGGER_TYPES and given.get("type"):
+            yield f"the {trigger['type']} trigger's 'type' setting was removed in KEDA 2.18; use 'metricType' instead"
+        for field in ("start", "end") if trigger["type"] == "cron" else ():
+            if given.get(field, "").strip().startswith("@"):
+                yield f"error parsing {field} schedule: KEDA does not accept descriptors such as {given[field]}"
+
+
 def _validate_pod_identity(spec: JsonObject) -> Iterator[str]:
     identity = spec.get("podIdentity") or {}
     if identity.get("provider") == "azure-workload":
@@ -130,6 +144,7 @@ class KedaAdmission:
         if item["kind"].endswith("TriggerAuthentication"):
             return list(_validate_pod_identity(spec))
         found = list(_run_check(lambda: validate_trigger_list(spec["triggers"])))
+        found += _find_unusable_triggers(spec)
         if item["kind"] != "ScaledObject":
             return found
         found += _run_check(lambda: check_replica_counts(spec))

@@ -11,7 +11,7 @@ import pytest
 
 from argosy.deploy.spec import cluster as configuration
 from argosy.deploy.spec.layout import Layout
-from argosy.testing import Cluster, run
+from argosy.testing import Cluster, CommandFailed, run
 from tests.e2e import web
 from tests.ports import free_ports
 
@@ -126,10 +126,17 @@ def test_removing_an_addon_keeps_crds_that_are_in_use(small: Cluster) -> None:
     trigger["metadata"]["desiredReplicas"] = "1"
     advanced = {"restoreToOriginalReplicaCount": True}
     spec = {"scaleTargetRef": {"name": "web"}, "triggers": [trigger], "advanced": advanced}
+    vpa = {"apiVersion": "autoscaling.k8s.io/v1", "kind": "VerticalPodAutoscaler", "metadata": {"name": "web"}}
+    for webhook, invalid in (
+        ("vscaledobject.kb.io", {**scaled, "spec": {**spec, "idleReplicaCount": 1}}),
+        ("vpa.k8s.io", {**vpa, "spec": {"targetRef": {"kind": "Deployment", "name": "web"}, "updatePolicy": {}}}),
+    ):
+        with pytest.raises(CommandFailed, match=f'admission webhook "{webhook}" denied the request'):
+            small.apply(invalid)
     small.apply({**scaled, "spec": spec})
     small.eventually(lambda: "finalizers" in small.get("scaledobjects.keda.sh", "web")["metadata"])
     assert "scaledobjects.keda.sh (1)" in small.argosy("addons remove", "keda", "vpa")
     (left,) = small.get("customresourcedefinitions")["items"]
     assert left["metadata"]["name"] == "scaledobjects.keda.sh"
-    assert small.get("mutatingwebhookconfigurations")["items"] == []
+    assert small.get("mutatingwebhookconfigurations,validatingwebhookconfigurations")["items"] == []
     small.delete("scaledobjects.keda.sh", "web")

@@ -37,6 +37,8 @@ def with_modifiers(**modifiers: str) -> JsonObject:
         (scaled_object("n" * 55), "is 64 characters long"),
         (scaled_object(triggers=[CPU], fallback={"replicas": 1}), "that is not cpu or memory"),
         (scaled_object(fallback={"behavior": "scalingModifiers"}), "requires scalingModifiers.formula"),
+        (scaled_object(triggers=[{"type": "cpu", "metadata": {"type": "Utilization"}}]), "use 'metricType'"),
+        (scaled_object(triggers=[{"type": "cron", "metadata": {"start": "@daily"}}]), "does not accept descriptors"),
         (with_modifiers(target="1"), "Formula is mandatory"),
         (with_modifiers(formula="queue"), "target is empty"),
         (with_modifiers(formula="queue", target="0"), "error validating target"),
