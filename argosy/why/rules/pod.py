@@ -24,6 +24,7 @@ from argosy.why.rules import (
     ready_pod,
     references,
 )
+from argosy.why.rules.any_kind import owners
 from argosy.why.rules.container import (
     ContainerDiagnoser,
     build_container_diagnosers,
@@ -130,6 +131,10 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
         return list(component.diagnose_component_pod(snapshot, pod).findings)
     if is_healthy(pod, snapshot.now):
         return ready_pod.find_hidden_problems(snapshot, pod)
+    return [*_explain_unhealthy(snapshot, pod), *owners.find_uncollectable_owners(snapshot, pod)]
+
+
+def _explain_unhealthy(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     status, node_name = meta.status(pod), meta.spec(pod).get("nodeName", "")
     if (
         not is_finished(pod)

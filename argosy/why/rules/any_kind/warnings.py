@@ -56,8 +56,6 @@ def find_current_warning(snapshot: Snapshot, obj: JsonObject, *, looks_healthy: 
         return None
     latest = {_source(each): each for each in snapshot.events_for(obj)}
     since_s = max(last_change_s(obj), _last_transition_s(obj) if looks_healthy else 0.0)
-    if object_kind(obj) == "Pod":
-        since_s += 1  # The kubelet sends Events and status separately, so their order within a second is unknown.
     current = [
         each
         for each in latest.values()
@@ -65,7 +63,8 @@ def find_current_warning(snapshot: Snapshot, obj: JsonObject, *, looks_healthy: 
         and each.get("reason") not in _RETRIED_AT_ONCE
         and _CONFLICT not in str(each.get("message"))
         and is_recent(snapshot, each)
-        and to_unix_seconds(last_event_timestamp(each)) >= since_s
+        # The kubelet sends Events and status separately, so their order within a second is unknown.
+        and to_unix_seconds(last_event_timestamp(each)) >= since_s + (_source(each) == "kubelet")
         and not ((looks_healthy or not obj.get("status")) and _is_written_after(obj, each))
     ]
     return max(current, key=lambda each: to_unix_seconds(last_event_timestamp(each)), default=None)

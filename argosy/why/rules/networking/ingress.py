@@ -49,6 +49,12 @@ def diagnose_ingress(snapshot: Snapshot, ingress: JsonObject) -> RuleResult:
     else:
         found += certificates
     found += reported
+    if not found and controller is Controller.ARGOSY:
+        # Others, such as cert-manager, may warn about it too.
+        event = warnings.find_current_warning(snapshot, ingress, looks_healthy=True)
+        found = (
+            [warnings.explain_warning(snapshot, ingress, event)] if event and event["reason"] != "Rejected" else []
+        )
     summary = f"its address is {format_list(addresses)}" if addresses else "it has no address"
     if unchecked and not found:
         return RuleResult("; ".join([summary, *unchecked]), is_checked=False)

@@ -23,7 +23,8 @@ from argosy.why.snapshot import Snapshot
 
 DNS_ERROR: Final = re.compile(
     r"no such host|bad address|name or service not known|name resolution|resolve host|getaddrinfo|UnknownHost"
-    r"|NXDOMAIN|SERVFAIL|no servers could be reached|can't resolve|lookup \S+.*(?:timeout|refused|misbehaving)",
+    r"|NXDOMAIN|SERVFAIL|no servers could be reached|can't resolve|server can't find"
+    r"|lookup \S+.*(?:timeout|refused|misbehaving)",
     re.IGNORECASE,
 )
 _HOST: Final = re.compile(r"[a-z0-9][a-z0-9.-]*")
@@ -46,12 +47,20 @@ def uses_node_dns(pod: JsonObject) -> bool:
     return bool(spec.get("hostNetwork")) and spec.get("dnsPolicy", "ClusterFirst") == "ClusterFirst"
 
 
+def _list_failed_hosts(pod: JsonObject, lines: Sequence[str]) -> list[str]:
+    """Return the words that may be the host of a DNS error in `lines`. Without a domain there, add the spec's."""
+    words = _HOST.findall(" ".join(filter(DNS_ERROR.search, lines)))
+    if words and not any(re.search(r"\.[a-z]", each) for each in words):
+        words += _HOST.findall(_spec_text(pod))
+    return words
+
+
 def _find_service_host(snapshot: Snapshot, pod: JsonObject, lines: Sequence[str]) -> str:
     """Return a Service's name that the pod's spec uses or that its log `lines` fail to resolve, or else ""."""
     failed = " ".join(filter(DNS_ERROR.search, lines))
     if found := _SERVICE_HOST.search(f"{failed} {_spec_text(pod)}"):
         return found[0]
-    hosts = [*_HOST.findall(failed), *re.findall(r"://([a-z0-9.-]+)", _spec_text(pod))]
+    hosts = [*_list_failed_hosts(pod, lines), *re.findall(r"://([a-z0-9.-]+)", _spec_text(pod))]
     for host in dict.fromkeys(hosts):
         name, _, namespace = host.partition(".")
         if namespace in ("", meta.namespace(pod)) and name in snapshot.list_names("Service", meta.namespace(pod)):
@@ -68,13 +77,24 @@ def find_wrong_dns_policy(snapshot: Snapshot, pod: JsonObject, lines: Sequence[s
     return [Finding(FindingReason.DNS, format_object_name(pod), cause, (), *next_step)]
 
 
+def _find_peer_service(snapshot: Snapshot, pod: JsonObject, lines: Sequence[str]) -> JsonObject | None:
+    """Return the Service through which a pod looks up its peers, as far as its spec or its log `lines` show."""
+    namespace, subdomain = meta.namespace(pod), meta.spec(pod).get("subdomain", "")
+    text = " ".join([*filter(DNS_ERROR.search, lines), _spec_text(pod)])
+    if subdomain and re.search(rf"[\w)}}]\.{re.escape(subdomain)}(?![\w-])", text):
+        return snapshot.get("Service", namespace, subdomain)
+    failed = {host.partition(".")[0] for host in _list_failed_hosts(pod, lines)}
+    for service in snapshot.list_objects("Service", namespace) if failed else ():
+        selector = meta.spec(service).get("selector")
+        is_own = selector and selector.items() <= meta.labels(pod).items()
+        if is_own and meta.name(service) in failed and meta.spec(service).get("clusterIP") == "None":
+            return service
+    return None
+
+
 def find_unpublished_peers(snapshot: Snapshot, pod: JsonObject, lines: Sequence[str]) -> list[Finding]:
     """Return a finding if a failing pod needs the names of its peers, which exist only once those are ready."""
-    subdomain = meta.spec(pod).get("subdomain", "")
-    text = " ".join([*filter(DNS_ERROR.search, lines), _spec_text(pod)])
-    if not subdomain or not re.search(rf"[\w)}}]\.{re.escape(subdomain)}(?![\w-])", text):
-        return []
-    service = snapshot.get("Service", meta.namespace(pod), subdomain)
+    service = _find_peer_service(snapshot, pod, lines)
     if service is None or meta.spec(service).get("publishNotReadyAddresses"):
         return []
     return [

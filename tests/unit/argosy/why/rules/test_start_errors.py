@@ -66,4 +66,5 @@ def test_liveness_probe_that_cannot_run_makes_its_workload_unhealthy() -> None:
 
 @pytest.mark.parametrize(("age_s", "is_healthy"), [(5, False), (30, True)])
 def test_probe_failure_counts_only_since_the_pod_became_ready(age_s: int, is_healthy: bool) -> None:
-    assert explain_first(pod(), event(pod(), "Unhealthy", "Readiness probe failed", age_s)).is_healthy is is_healthy
+    failure = event(pod(), "Unhealthy", "Readiness probe failed", age_s, source={"component": "kubelet"})
+    assert explain_first(pod(), failure).is_healthy is is_healthy

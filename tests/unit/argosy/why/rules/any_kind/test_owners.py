@@ -4,7 +4,16 @@ import pytest
 
 from argosy.why import FindingReason, Snapshot, unwell
 from argosy.why.diagnosis import explain_missing
-from tests.unit.argosy.why.objects import NOW, SERVED, build_object, causes_of, event, explain_first, pod
+from tests.unit.argosy.why.objects import (
+    NOW,
+    SERVED,
+    build_object,
+    causes_of,
+    event,
+    explain_first,
+    pod,
+    waiting_status,
+)
 
 
 def owned_by(api_version: str, kind: str) -> dict:
@@ -25,6 +34,11 @@ def test_unserved_owner_is_never_collected(api_version: str, kind: str, evidence
     for obj in (build_object("Secret", "login", metadata=metadata), pod(metadata=metadata)):
         (told,) = unwell(Snapshot([obj], now=NOW, served=SERVED))
         assert [(each.reason, each.evidence) for each in told.findings] == [(FindingReason.OWNER, (evidence,))]
+
+
+def test_pod_that_is_still_starting_has_its_owner_checked() -> None:
+    starting = pod(state=waiting_status("ContainerCreating"), metadata=owned_by("apps/v1beta1", "ReplicaSet"))
+    assert [each.reason for each in explain_first(starting, served=SERVED).findings] == [FindingReason.OWNER]
 
 
 def test_cluster_scoped_object_needs_a_cluster_scoped_owner() -> None:

@@ -80,3 +80,12 @@ def test_selector_that_matches_another_application() -> None:
     assert causes_of(explain_first(web, twin, *rest)) == [
         "its selector app=web also matches the pods of deployment/twin"
     ]
+
+
+def test_error_that_names_no_host_is_matched_with_the_command() -> None:
+    logs, command = log(";; connection timed out; no servers could be reached"), {"command": ["nslookup", "web"]}
+    told = explain_first(pod(state=crash_loop_status(1), container=command, spec=HOST), web_service(), logs=logs)
+    assert "cannot resolve web," in told.findings[0].cause
+    headless = build_object("Service", "web", spec={"clusterIP": "None", "selector": {"app": "web"}})
+    told = explain_first(pod(state=crash_loop_status(1), container=command), headless, logs=logs)
+    assert "publishes no DNS names" in told.findings[0].cause
