@@ -127,11 +127,14 @@ def test_removing_an_addon_keeps_crds_that_are_in_use(small: Cluster) -> None:
     advanced = {"restoreToOriginalReplicaCount": True}
     spec = {"scaleTargetRef": {"name": "web"}, "triggers": [trigger], "advanced": advanced}
     vpa = {"apiVersion": "autoscaling.k8s.io/v1", "kind": "VerticalPodAutoscaler", "metadata": {"name": "web"}}
-    for webhook, invalid in (
-        ("vscaledobject.kb.io", {**scaled, "spec": {**spec, "idleReplicaCount": 1}}),
-        ("vpa.k8s.io", {**vpa, "spec": {"targetRef": {"kind": "Deployment", "name": "web"}, "updatePolicy": {}}}),
+    for error, invalid in (
+        ("denied the request: IdleReplicaCount", {**scaled, "spec": {**spec, "idleReplicaCount": 1}}),
+        (
+            "updateMode is required",
+            {**vpa, "spec": {"targetRef": {"kind": "Deployment", "name": "web"}, "updatePolicy": {}}},
+        ),
     ):
-        with pytest.raises(CommandFailed, match=f'admission webhook "{webhook}" denied the request'):
+        with pytest.raises(CommandFailed, match=error):
             small.apply(invalid)
     small.apply({**scaled, "spec": spec})
     small.eventually(lambda: "finalizers" in small.get("scaledobjects.keda.sh", "web")["metadata"])
