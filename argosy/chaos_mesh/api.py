@@ -22,6 +22,7 @@ TEMPLATE_FIELDS: Final = {
     "StressChaos": "stressChaos",
     "IOChaos": "ioChaos",
     "HTTPChaos": "httpChaos",
+    "TimeChaos": "timeChaos",
 }
 """The supported kinds of experiment, each with the field of a Schedule's spec that holds its template."""
 UNSUPPORTED_TEMPLATE_FIELDS: Final = {
@@ -32,14 +33,13 @@ UNSUPPORTED_TEMPLATE_FIELDS: Final = {
     "JVMChaos": "jvmChaos",
     "KernelChaos": "kernelChaos",
     "PhysicalMachineChaos": "physicalmachineChaos",
-    "TimeChaos": "timeChaos",
 }
 SCHEDULED_FIELDS: Final = {**TEMPLATE_FIELDS, WORKFLOW: "workflow"}
 """The kinds that a Schedule can create, each with the field that holds its template."""
 WORKFLOW_KINDS: Final = (WORKFLOW, WORKFLOW_NODE, STATUS_CHECK)
 SUPPORTED_KINDS: Final = (*TEMPLATE_FIELDS, SCHEDULE, *WORKFLOW_KINDS)
 UNSUPPORTED_KINDS: Final = (*UNSUPPORTED_TEMPLATE_FIELDS, "PhysicalMachine", "RemoteCluster")
-ENDS_WITH_CONTAINER: Final = ("StressChaos", "IOChaos")
+ENDS_WITH_CONTAINER: Final = ("StressChaos", "IOChaos", "TimeChaos")
 """The kinds that Chaos Mesh runs inside a container, so that its restart ends the fault."""
 
 PAUSE_ANNOTATION: Final = "experiment.chaos-mesh.org/pause"

@@ -21,6 +21,7 @@ from argosy.chaos_mesh.schema_parts import (
     strings,
 )
 from argosy.chaos_mesh.workflows import schemas
+from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
 
 SCHEMA_VERSION: Final = "3"
@@ -59,6 +60,14 @@ _REORDER: Final = object_of({**strings("reorder", "correlation"), "gap": integer
 _BURST: Final = {"limit": integer(1), "buffer": integer(1), "peakrate": integer(0), "minburst": integer(0)}
 _STRESSOR: Final = {"workers": integer(1, MAX_WORKERS), "options": _NAMES}
 _PAIRS: Final = list_of({**list_of(STRING), "minItems": 2, "maxItems": 2})
+_TIMESPEC: Final = object_of({"sec": {"type": "integer"}, "nsec": integer(0)}, "sec", "nsec")
+_ATTRIBUTES: Final = object_of(
+    {
+        **dict.fromkeys(("ino", "size", "blocks", "perm", "nlink", "uid", "gid", "rdev"), integer(0)),
+        **dict.fromkeys(("atime", "mtime", "ctime"), _TIMESPEC),
+        "kind": STRING,
+    }
+)
 _SPECS: Final = {
     "PodChaos": _experiment(
         {
@@ -104,7 +113,10 @@ _SPECS: Final = {
             "action": enum("latency", "fault", "attrOverride", "mistake"),
             **strings("volumePath", "path", "delay"),
             **dict.fromkeys(("containerNames", "methods"), _NAMES),
-            **dict.fromkeys(("attr", "mistake"), ANY_OBJECT),
+            "attr": _ATTRIBUTES,
+            "mistake": object_of(
+                {"filling": enum(*pod_faults.FILLINGS), **dict.fromkeys(("maxOccurrences", "maxLength"), integer(1))}
+            ),
             "errno": integer(0),
             "percent": {**integer(0, 100), "default": 100},
         },
@@ -132,6 +144,7 @@ _SPECS: Final = {
         },
         "target",
     ),
+    "TimeChaos": _experiment({"timeOffset": STRING, "clockIds": _NAMES, "containerNames": _NAMES}, "timeOffset"),
 }
 _RECORD: Final = object_of(
     {
@@ -177,6 +190,7 @@ _COLUMNS: Final = {
     "StressChaos": ("duration",),
     "IOChaos": ("action", "duration"),
     "HTTPChaos": ("duration",),
+    "TimeChaos": ("duration",),
 }
 _SHORT_NAMES: Final = {api.WORKFLOW: {"shortNames": ["wf"]}, api.WORKFLOW_NODE: {"shortNames": ["wfn"]}}
 

@@ -29,6 +29,8 @@ def build_effects(kind: str, spec: JsonObject) -> Iterator[JsonObject]:
         yield io_effects.volume_effect(spec)
     elif kind == "HTTPChaos":
         yield io_effects.http_effect(spec)
+    elif kind == "TimeChaos":
+        yield {"clockSkew": {"offset": spec["timeOffset"], "clocks": spec.get("clockIds") or ["CLOCK_REALTIME"]}}
     elif spec["action"] == "pod-kill":
         yield {"kill": {"gracePeriodSeconds": spec.get("gracePeriod", 0)}}
     elif kind == "PodChaos":

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.kinds.chaos import pod_fault_rules
-from argosy.objects.errors import FieldError, invalid_value, not_supported, required
+from argosy.objects.errors import FieldError, not_supported, required
 from argosy.objects.types import JsonObject
 
 # Each table maps the options of a PodFault effect to Chaos Mesh's fields.
@@ -20,6 +20,11 @@ _RESPONSES: Final = {**_REQUESTS, "code": "code", "responseHeaders": "response_h
 _REPLACED: Final = {
     "Request": {"headers": "headers", "newMethod": "method", "queries": "queries"},
     "Response": {"headers": "headers", "status": "code"},
+}
+_OTHER_FIELDS: Final = {
+    "latency": "delay",
+    "attributes": "attr",
+    **{option: f"mistake.{option}" for option in ("filling", "maxOccurrences", "maxLength")},
 }
 _CHANGED_PARTS: Final = {
     **_REPLACED["Request"],
@@ -33,10 +38,14 @@ _CHANGED_PARTS: Final = {
 def volume_effect(spec: JsonObject) -> JsonObject:
     """Return the PodFault effect of an IOChaos."""
     options = _rename(spec, _FILES)
+    if spec["action"] == "attrOverride":  # toda ignores the methods of this action.
+        return {"ioAttributes": {**options, "attributes": spec.get("attr") or {}}}
     if spec.get("methods"):
         options["methods"] = [method.lower() for method in spec["methods"]]
     if spec["action"] == "latency":
         return {"ioDelay": {**options, "latency": spec.get("delay")}}
+    if spec["action"] == "mistake":
+        return {"ioMistake": {**options, **(spec.get("mistake") or {})}}
     return {"ioError": {**options, "errno": spec.get("errno", 0)}}
 
 
@@ -76,10 +85,9 @@ def _additions(patch: JsonObject, stage: str) -> JsonObject:
 
 def validate_volume(spec: JsonObject, path: str) -> Iterator[FieldError]:
     """Yield the errors in the fields that only an IOChaos has."""
-    if spec["action"] in ("latency", "fault"):
-        yield from _validate_effect(volume_effect(spec), path)
-    else:
-        yield invalid_value(f"{path}.action", spec["action"], "Argosy supports only latency and fault")
+    if spec["action"] == "mistake" and not spec.get("mistake"):
+        yield required(f"{path}.mistake", "set filling, maxOccurrences and maxLength")
+    yield from _validate_effect(volume_effect(spec), path)
 
 
 def validate_http(spec: JsonObject, path: str) -> Iterator[FieldError]:
@@ -105,4 +113,4 @@ def _source_field(match: re.Match[str]) -> str:
     effect, option = match.groups()
     if option in _CHANGED_PARTS:
         return f".{effect.removeprefix('http').lower()}.{_CHANGED_PARTS[option]}"
-    return ".delay" if option == "latency" else f".{_RESPONSES.get(option, option)}"
+    return f".{(_RESPONSES | _OTHER_FIELDS).get(option, option)}"

@@ -14,6 +14,7 @@ from argosy.chaos_mesh.field_checks import Errors, check_text
 from argosy.chaos_mesh.workflows import validation as workflows
 from argosy.kinds.label_rules import validate_labels, validate_selector
 from argosy.objects import cron, durations, meta, names
+from argosy.objects.chaos import pod_faults
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
@@ -85,6 +86,11 @@ def _validate_experiment(kind: str, spec: JsonObject, path: str) -> Errors:
     elif kind == "HTTPChaos":
         yield from _reject(spec, "tls", path, "select a port that carries plain HTTP")
         yield from io_effects.validate_http(spec, path)
+    elif kind == "TimeChaos":
+        yield from check_text(durations.parse_go_duration, spec["timeOffset"], f"{path}.timeOffset")
+        for index, clock in enumerate(spec.get("clockIds") or ()):
+            if clock not in pod_faults.CLOCK_IDS:
+                yield not_supported(f"{path}.clockIds[{index}]", clock, tuple(pod_faults.CLOCK_IDS))
     elif kind == "DNSChaos":
         for index, pattern in enumerate(spec.get("patterns") or ()):
             yield from check_text(values.parse_dns_pattern, pattern, f"{path}.patterns[{index}]")

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from argosy.objects import durations, names
 
 MAX_DELAY_S: Final = 60.0
-MIN_BITS_PER_S: Final = 1000
+MIN_BITS_PER_S: Final = 8
 MAX_AMOUNT: Final = 10**15 - 1
 _PREFIXES: Final = "kmgtp"
 _RATE: Final = re.compile(r"([0-9]{1,20}) *([kmgt]?)(bit|bps)")
@@ -58,7 +58,7 @@ def parse_bits_per_s(text: str) -> int:
         raise ValueError("must be a whole number with a unit, such as 1mbps (bytes) or 512kbit")
     bits: int = int(found[1]) * 1000 ** _power(found[2]) * (8 if found[3] == "bps" else 1)
     if bits < MIN_BITS_PER_S:
-        raise ValueError("must be at least 1kbit")
+        raise ValueError("must be at least 1bps, which is one byte per second")
     return min(bits, MAX_AMOUNT)
 
 

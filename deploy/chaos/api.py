@@ -289,9 +289,12 @@ class Chaos:
         fault = build_corrupt_fault(self._cluster(), target, namespace, **settings)
         return self._inject(fault.kind, fault.targets, 0.0, **fault.settings)
 
-    def skew_clock(self, *names: str, skew_s: float, for_s: float = 0.0) -> Injected:
-        """Shift the wall clock of the target processes by `skew_s` seconds."""
-        return self._inject("skew-clock", names, for_s, skew_s=skew_s)
+    def skew_clock(self, *names: str, skew_s: float, pods: bool = False, for_s: float = 0.0) -> Injected:
+        """Shift the wall clock of the target processes by `skew_s` seconds.
+
+        A node's containers are not affected, unless `pods` is true.
+        """
+        return self._inject("skew-clock", names, for_s, skew_s=skew_s, pods=pods)
 
     def plan(self, *, seed: int, duration_s: float = 60.0, **options: Any) -> list[Step]:
         """Return the schedule that `random` would run, without injecting anything.

@@ -6,6 +6,7 @@ from typing import Any, Final, Protocol
 
 from msgspec import Struct
 
+from argosy.node_agent.faults.clock.skew import Skew
 from argosy.node_agent.faults.volume.rules import Rule
 
 DIRECTORY: Final = "pod-faults"
@@ -54,8 +55,9 @@ class Injection(Struct, frozen=True):
     netns: str = ""
     """The path of the pod's network namespace, for network, DNS and HTTP effects."""
     shim_pid: int = 0
-    """The PID of the pod's containerd shim, for volume effects."""
+    """The PID of the pod's containerd shim, for volume effects and clock skews."""
     volume_rule: Rule | None = None
+    clock_skew: Skew | None = None
     fault_uid: str = ""
     pod_key: str = ""
     hits_path: str = ""

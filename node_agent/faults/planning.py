@@ -9,9 +9,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from argosy.base.errors import describe_error
+from argosy.node_agent.faults.clock.planning import build_skew
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.subjects import peer_addresses
-from argosy.node_agent.faults.volume.planning import build_rule
+from argosy.node_agent.faults.volume.planning import build_rule, list_container_ids
 from argosy.node_agent.machine.cgroups import NEEDS_CGROUPS
 from argosy.node_agent.pod.context import PodSettings
 from argosy.node_agent.pod.worker import PodWorker
@@ -77,8 +78,8 @@ class Planner:
             return self._plan_network(fault, worker, key, deadline_s)
         if self.lacks_cgroups:
             raise NotApplicable(f"{pod_faults.effect_name(fault)} {NEEDS_CGROUPS}")
-        if pod_faults.effect_name(fault) in pod_faults.ON_VOLUMES:
-            return self._plan_volume(fault, worker, key, deadline_s)
+        if pod_faults.effect_name(fault) in pod_faults.TRACED:
+            return self._plan_traced(fault, worker, key, deadline_s)
         if "pause" in effects and _is_stopping_gracefully(worker):  # A frozen container could not handle SIGTERM.
             return []
         injections = []
@@ -145,28 +146,28 @@ class Planner:
         )
         return [injection] if injection.addresses else []
 
-    def _plan_volume(
+    def _plan_traced(
         self, fault: JsonObject, worker: PodWorker, key: str, deadline_s: float | None
     ) -> list[Injection]:
         """Return one injection for the whole sandbox, which also covers the containers that start in it later."""
         running = running_containers(fault, worker)
+        effects = pod_faults.effects(fault)
+        skew = build_skew(fault, worker.pod) if "clockSkew" in effects else None
         try:
-            rule = build_rule(fault, worker.pod)
+            rule = None if skew else build_rule(fault, worker.pod)
         except ValueError as error:
             raise NotApplicable(describe_error(error)) from None
         sandbox = worker.observer.last_state.ready_sandbox
-        if sandbox is None or (rule.container_ids and not running):
+        if sandbox is None or (list_container_ids(fault) and not running):
             return []
         shim_pid = self.shims.shim_pid(sandbox.id)
         # The injection ends with these cgroups, so the shim's PID is never used after another process may have it.
         cgroups = self._cgroups(worker.uid, sandbox.id)
         if not cgroups and (shim_pid or not running or self._has_ended(worker)):
             return []  # The sandbox has just stopped.
-        effects = pod_faults.effects(fault)
+        key = f"{key}/{sandbox.id}"
         return [
-            Injection(
-                f"{key}/{sandbox.id}", effects, deadline_s, cgroups=cgroups, shim_pid=shim_pid, volume_rule=rule
-            )
+            Injection(key, effects, deadline_s, cgroups=cgroups, shim_pid=shim_pid, volume_rule=rule, clock_skew=skew)
         ]
 
     def _has_ended(self, worker: PodWorker) -> bool:

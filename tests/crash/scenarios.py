@@ -55,7 +55,7 @@ NOT_SWEPT = {
         for effect in (
             *("kill", "kill-container", "fail", "pause", "cpu-stress", "memory-stress"),
             *("partition", "delay", "loss", "bandwidth", "rate", "dns-error", "endpoint-delay"),
-            *("io-delay", "slow-disk", "io-error", "disk-full", "fill-disk"),
+            *("io-delay", "slow-disk", "io-error", "disk-full", "fill-disk", "skew-clock"),
             *("http-delay", "http-abort", "http-status"),
         )
     },

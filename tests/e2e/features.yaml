@@ -73,6 +73,7 @@ Operator framework: operators/test_generated_project.py::test_its_tests_pass
 Fault injection: testing/faults.md
 Pod faults: faults/test_pod_matrix.py::test_faults_hold
 Volume faults: faults/test_volumes.py::test_faults_reach_exec_sessions_and_the_first_io_of_a_replacement
+Clock skew: faults/test_pod_clocks.py::test_a_skew_reaches_running_executed_and_restarted_processes
 HTTP faults: faults/test_http.py::test_faults_on_a_server_apply_through_its_service_and_heal
 API faults: testing/api-faults.md
 Chaos Mesh: testing/chaos-mesh.md

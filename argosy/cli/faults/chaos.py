@@ -274,12 +274,16 @@ def corrupt(
 def skew_clock(
     targets: TargetsArgument,
     by: Annotated[str, typer.Option(help="Clock offset, such as 5m, or -90s to set the clock back.")],
+    pods: Annotated[bool, typer.Option("--pods", help="Also shift the clocks of all pods on these nodes.")] = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Shift the wall clock of processes or nodes."""
-    _inject(name, "skew-clock", targets, {"skew_s": parse_duration_flag(by, "--by")}, for_, dry_run)
+    """Shift the wall clock of Argosy's processes, or of nodes.
+
+    A node's containers are affected only with --pods.
+    """
+    _inject(name, "skew-clock", targets, {"skew_s": parse_duration_flag(by, "--by"), "pods": pods}, for_, dry_run)
 
 
 def inject_random_faults(
@@ -437,6 +441,8 @@ def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], 
         return
     fault = inject.inject_fault(cluster, fault, for_s)
     print(f"{f'Fault {fault.id}: ' if fault.id else ''}{get_fault_kind(kind).describe(fault)}.")
+    if kind == "skew-clock" and not settings["pods"] and fault.settings.get("nodes"):
+        print("Add --pods to skew them too.")
     if kind == "kill":
         for found in map(cluster.get_component, fault.targets):
             if found.kind in ("node", "etcd"):

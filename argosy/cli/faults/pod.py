@@ -19,7 +19,7 @@ NamespaceOption = Annotated[str, typer.Option("-n", "--namespace", help="Namespa
 
 FLAG_HEADINGS = {
     "Effect options": "--for --grace-period --workers --load --size --delay --jitter --percent --rate "
-    "--pattern --random --errno --status --body --set-header",
+    "--by --clock --pattern --random --errno --status --body --set-header",
     "Match options": "--volume-path --port --path --method --request-header --code --response-header --stage",
     "Network options": "--peer --direction --one-way",
     "Target options": "--selector --service --namespace --count --select-once --container",
@@ -161,13 +161,26 @@ def memory_stress(
     return {"memoryStress": {"size": size}}
 
 
+def skew_clock(
+    by: Annotated[str, typer.Option(help="Clock offset, such as 5m, or -90s to set the clock back.")],
+    clock: Annotated[
+        list[str] | None,
+        typer.Option(help="Shift this clock, such as CLOCK_MONOTONIC, instead of the wall clocks. Can be repeated."),
+    ] = None,
+) -> JsonObject:
+    """Shift the clock of containers' processes, including those that start later."""
+    from argosy.deploy.chaos.pods.clock_skew import build_clock_skew
+
+    return build_clock_skew(parse_duration_flag(by, "--by"), clock or ())
+
+
 def register(chaos: typer.Typer) -> None:
     """Add the `pod` and `probe` subcommands to `argosy chaos`."""
     group = typer.Typer(help="Inject faults into pods, selected by name, label or Service.", no_args_is_help=True)
     effects: tuple[tuple[tuple[Callable[..., JsonObject], ...], tuple[Callable[..., None], ...]], ...] = (
         ((kill,), ()),
         ((kill_container,), (_on_containers,)),
-        ((fail, pause, cpu_stress, memory_stress), (_on_containers, _lasting)),
+        ((fail, pause, cpu_stress, memory_stress, skew_clock), (_on_containers, _lasting)),
         ((partition, delay, loss, bandwidth), (_on_network, _lasting)),
         ((dns_error, endpoint_delay), (_lasting,)),
         ((pod_io.io_delay, pod_io.io_error, pod_io.disk_full), (_on_containers, _lasting)),

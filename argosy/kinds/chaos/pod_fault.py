@@ -1,4 +1,4 @@
-"""The PodFault kind, which kills, pauses or stresses pods, or disturbs their network or volumes."""
+"""The PodFault kind, which kills, pauses or stresses pods, or disturbs their network, volumes or clocks."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ _DEFAULTS: dict[str, JsonObject] = {
     "cpuStress": {"workers": 1, "load": 100},
     "ioDelay": {"percent": 100},
     "ioError": {"percent": 100, "errno": 5},
+    "ioMistake": {"percent": 100, "filling": "zero", "maxOccurrences": 1, "maxLength": 1},
+    "ioAttributes": {"percent": 100},
     **{name: {"percent": 100, "direction": "Ingress"} for name in pod_faults.HTTP},
 }
 
@@ -32,6 +34,8 @@ def default(obj: JsonObject) -> None:
             _default_http(options)
         elif name in pod_faults.ON_VOLUMES:
             _default_volume(options)
+        elif name == "clockSkew":
+            options["clocks"] = options.get("clocks") or list(pod_faults.WALL_CLOCKS)
     network = spec.get("network") or {}
     if pod_faults.effect_name(obj) in pod_faults.NETWORK and not network.get("direction"):
         is_two_way = effects.keys() <= {"partition", "bandwidth"}

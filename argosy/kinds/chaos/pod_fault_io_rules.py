@@ -20,6 +20,11 @@ _FORMATS: Final = {
     "path": (re.compile(r"[/*?][!-~]*"), "must start with / or * and be percent-encoded, such as /api/*"),
     "newPath": (re.compile(r"/(?!.*[?#])[!-~]*"), "must be a percent-encoded path without a query, such as /api"),
 }
+_ATTRIBUTE_BITS: Final = {
+    **dict.fromkeys(("ino", "size", "blocks"), 63),
+    **dict.fromkeys(("nlink", "uid", "gid", "rdev"), 32),
+    "perm": 16,
+}
 _REQUEST_PARTS: Final = ("newPath", "newMethod", "queries")
 _CHANGES: Final = {
     "httpReplace": ("status", "headers", "body", "bodyBase64", *_REQUEST_PARTS),
@@ -27,7 +32,7 @@ _CHANGES: Final = {
 }
 
 
-def validate_volume_options(options: JsonObject, path: str) -> Iterator[FieldError]:
+def validate_volume_options(effect: str, options: JsonObject, path: str) -> Iterator[FieldError]:
     """Yield the errors in the volume, files and operations that an effect selects."""
     volume = options.get("volumePath")
     if not volume:
@@ -39,6 +44,31 @@ def validate_volume_options(options: JsonObject, path: str) -> Iterator[FieldErr
     for index, method in enumerate(options.get("methods") or ()):
         if method not in pod_faults.IO_METHODS:
             yield not_supported(f"{path}.methods[{index}]", method, pod_faults.IO_METHODS)
+    if effect == "ioMistake":
+        yield from _validate_mistake(options, path)
+    elif effect == "ioAttributes":
+        yield from _validate_attributes(options.get("attributes") or {}, f"{path}.attributes")
+
+
+def _validate_mistake(options: JsonObject, path: str) -> Iterator[FieldError]:
+    if options.get("filling", "zero") not in pod_faults.FILLINGS:
+        yield not_supported(f"{path}.filling", options["filling"], pod_faults.FILLINGS)
+    if (methods := options.get("methods")) and set(methods).isdisjoint(pod_faults.DATA_METHODS):
+        detail = f"must include one of {', '.join(pod_faults.DATA_METHODS)}, because only those carry data"
+        yield invalid_value(f"{path}.methods", methods, detail)
+
+
+def _validate_attributes(attributes: JsonObject, path: str) -> Iterator[FieldError]:
+    given = {name: value for name, value in attributes.items() if value is not None}
+    if not given:
+        yield required(path, "set at least one attribute, such as perm or size")
+    for name, value in given.items():
+        if name == "kind" and value not in pod_faults.FILE_KINDS:
+            yield not_supported(f"{path}.kind", value, tuple(pod_faults.FILE_KINDS))
+        elif name in _ATTRIBUTE_BITS and not 0 <= value < 2 ** _ATTRIBUTE_BITS[name]:
+            yield invalid_value(f"{path}.{name}", value, f"must be between 0 and {2 ** _ATTRIBUTE_BITS[name] - 1}")
+        elif name in ("atime", "mtime", "ctime") and not 0 <= (value.get("nsec") or 0) < 10**9:
+            yield invalid_value(f"{path}.{name}.nsec", value["nsec"], "must be between 0 and 999999999")
 
 
 def validate_http_options(effect: str, options: JsonObject, path: str) -> Iterator[FieldError]:

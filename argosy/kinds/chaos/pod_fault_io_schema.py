@@ -34,6 +34,8 @@ IO_EFFECTS: Final = {
     "ioDelay": reference("PodFaultIoDelay", "Delay file operations on a volume."),
     "ioError": reference("PodFaultIoError", "Fail file operations on a volume."),
     "diskFull": reference("PodFaultDiskFull", "Leave no free space on a volume."),
+    "ioMistake": reference("PodFaultIoMistake", "Damage the data that is read from or written to a volume."),
+    "ioAttributes": reference("PodFaultIoAttributes", "Make a volume's files appear to have other attributes."),
     "httpAbort": reference("PodFaultHttpAbort", "Close HTTP connections without a response."),
     "httpDelay": reference("PodFaultHttpDelay", "Delay HTTP requests or responses."),
     "httpReplace": reference("PodFaultHttpReplace", "Replace parts of HTTP requests or responses."),
@@ -51,6 +53,45 @@ IO_OPTIONS: Final = {
         ["volumePath"],
     ),
     "PodFaultDiskFull": struct("PodFaultDiskFull says which volume is full.", _VOLUME, ["volumePath"]),
+    "PodFaultIoMistake": struct(
+        "PodFaultIoMistake says which reads and writes are damaged, and how. Damaged writes outlast the fault.",
+        {
+            **_OPERATIONS,
+            "methods": strings(f"The operations to affect, by default all of {', '.join(pod_faults.DATA_METHODS)}."),
+            "filling": string("What replaces the data: zero (the default) or random."),
+            "maxOccurrences": integer("The most damaged ranges in one operation. The default is 1."),
+            "maxLength": integer("The most bytes in one damaged range. The default is 1."),
+        },
+        ["volumePath"],
+    ),
+    "PodFaultIoAttributes": struct(
+        "PodFaultIoAttributes says which files appear to have other attributes. The files do not change.",
+        {
+            **{name: _OPERATIONS[name] for name in ("volumePath", "path", "percent")},
+            "attributes": reference("PodFaultFileAttributes", "The attributes to override."),
+        },
+        ["volumePath", "attributes"],
+    ),
+    "PodFaultFileAttributes": struct(
+        "PodFaultFileAttributes are results of stat. Permission checks also use perm, uid and gid.",
+        {
+            "ino": integer("The inode number."),
+            "size": integer("The size in bytes."),
+            "blocks": integer("The number of 512-byte blocks."),
+            "atime": reference("PodFaultFileTime", "The time of the last access."),
+            "mtime": reference("PodFaultFileTime", "The time of the last change to the data."),
+            "ctime": reference("PodFaultFileTime", "The time of the last change to the attributes."),
+            "kind": string(f"The file type: one of {', '.join(pod_faults.FILE_KINDS)}."),
+            "perm": integer("The permission bits, such as 292 for octal 444."),
+            "nlink": integer("The number of hard links."),
+            "uid": integer("The owner's user ID."),
+            "gid": integer("The group ID."),
+            "rdev": integer("The device number."),
+        },
+    ),
+    "PodFaultFileTime": struct(
+        "PodFaultFileTime is a Unix time.", {"sec": integer("The seconds."), "nsec": integer("The nanoseconds.")}
+    ),
     "PodFaultHttpAbort": struct("PodFaultHttpAbort says which messages are aborted.", _MESSAGES, ["port"]),
     "PodFaultHttpDelay": struct(
         "PodFaultHttpDelay says which messages are delayed, and for how long.",

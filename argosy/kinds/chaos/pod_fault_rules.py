@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import math
 import re
 from collections.abc import Callable
 from typing import Final
@@ -19,7 +20,7 @@ DNS_ACTIONS: Final = ("Error", "Random")
 MAX_DELAY_S: Final = 60.0
 MAX_IO_DELAY_S: Final = 86_400.0
 MAX_PEERS: Final = 64
-MIN_BITS_PER_S: Final = 1000
+MIN_BITS_PER_S: Final = 8
 _RANGES: Final = {
     "burstBytes": (1, 2**32 - 1),
     "code": (100, 999),
@@ -29,6 +30,8 @@ _RANGES: Final = {
     "gracePeriodSeconds": (0, 86_400),
     "limitBytes": (1, 2**32 - 1),
     "load": (1, 100),
+    "maxLength": (1, 2**63 - 1),
+    "maxOccurrences": (1, 10_000),
     "oomScoreAdj": (-1000, 1000),
     "port": (1, 65_535),
     "status": (200, 999),
@@ -55,8 +58,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
         errors.append(forbidden_field("spec.duration", detail))
     if target.get("containers") and name not in pod_faults.ON_CONTAINERS:
         errors.append(forbidden_field("spec.target.containers", f"{name} applies to whole pods"))
-    if target.get("containerIDs") and name not in (*pod_faults.STRESS, *pod_faults.ON_VOLUMES):
-        errors.append(forbidden_field("spec.target.containerIDs", "applies only to stress and volume effects"))
+    if target.get("containerIDs") and name not in (*pod_faults.STRESS, *pod_faults.TRACED):
+        errors.append(forbidden_field("spec.target.containerIDs", "applies only to stress, volume and clock effects"))
     if spec.get("network") and name not in pod_faults.NETWORK:
         errors.append(forbidden_field("spec.network", f"applies only to {', '.join(pod_faults.NETWORK)}"))
     if "reorder" in effects and "delay" not in effects:
@@ -105,7 +108,10 @@ def _validate_options(effect: str, options: JsonObject) -> list[FieldError]:
             errors.append(not_supported(f"{path}.action", options.get("action"), DNS_ACTIONS))
         return errors + _validate_items(options, "patterns", path, _check_pattern)
     if effect in pod_faults.ON_VOLUMES:
-        errors += validate_volume_options(options, path)
+        errors += validate_volume_options(effect, options, path)
+    for index, clock in enumerate(options.get("clocks") or ()):
+        if clock not in pod_faults.CLOCK_IDS:
+            errors.append(not_supported(f"{path}.clocks[{index}]", clock, tuple(pod_faults.CLOCK_IDS)))
     if effect in pod_faults.HTTP:
         errors += validate_http_options(effect, options, path)
     if effect not in pod_faults.SHAPING and not _passes(_is_percentage, options.get("percent", 100)):
@@ -133,6 +139,10 @@ def _is_delay(text: str) -> bool:
     return 0 <= durations.parse_go_duration(text) <= MAX_DELAY_S
 
 
+def _is_offset(text: str) -> bool:
+    return math.isfinite(durations.parse_go_duration(text))
+
+
 def _is_percentage(text: str) -> bool:
     return 0 < float(text) <= 100
 
@@ -152,11 +162,12 @@ _AMOUNTS: Final[dict[str, tuple[str, Callable[[str], bool], str]]] = {
     **dict.fromkeys(("loss", "duplicate", "corrupt", "reorder"), _CHANCE),
     **dict.fromkeys(("ioDelay", "httpDelay", pod_faults.ENDPOINT_DELAY), _IO_DELAY),
     "delay": ("latency", _is_delay, "must be a duration of at most 1m, such as 100ms"),
+    "clockSkew": ("offset", _is_offset, "must be a duration such as 10m or -90s"),
     "memoryStress": ("size", _is_size, "must be a quantity such as 256Mi or a percentage such as 50%"),
     "bandwidth": (
         "rate",
         lambda text: pod_faults.bits_per_s(text) >= MIN_BITS_PER_S,
-        "must be a rate of at least 1kbit, such as 512kbit, 10mbit or 1gbit",
+        "must be a rate of at least 8bit, such as 512kbit, 10mbit or 1gbit",
     ),
 }
 """The required field of each effect that has one, with its check and what the check expects."""

@@ -51,6 +51,7 @@ _EFFECT: Final = struct(
         "endpointDelay": reference("PodFaultEndpointDelay", "Publish the pods' changes late in their endpoints."),
         "cpuStress": reference("PodFaultCpuStress", "Use CPU time in the containers' cgroups."),
         "memoryStress": reference("PodFaultMemoryStress", "Use memory in the containers' cgroups."),
+        "clockSkew": reference("PodFaultClockSkew", "Shift the clocks that the containers' processes read."),
         **IO_EFFECTS,
     },
 )
@@ -100,6 +101,14 @@ _OPTIONS: Final = {
             "action": string("Error (the default) responds with SERVFAIL, and Random with a random address."),
         },
     ),
+    "PodFaultClockSkew": struct(
+        "PodFaultClockSkew is an offset for clocks. The offsets of several faults add up.",
+        {
+            "offset": string("The offset, such as 10m, or -90s to set the clocks back."),
+            "clocks": strings("The clocks to shift, such as CLOCK_MONOTONIC. The default is all wall clocks."),
+        },
+        ["offset"],
+    ),
     "PodFaultCpuStress": struct(
         "PodFaultCpuStress is a CPU load. It counts against the container's limit.",
         {
@@ -139,11 +148,11 @@ _SPEC: Final = {
         {
             **_SELECTOR,
             "containers": strings(
-                "The containers to kill, fail, pause or stress, or whose volume is affected. The default is the "
-                "first container for stress, and otherwise all."
+                "The containers to kill, fail, pause or stress, or whose volume or clock is affected. The default is "
+                "the first container for stress, and otherwise all."
             ),
             "containerIDs": strings(
-                "Limit stress and volume effects to the containers with these IDs, so that a restart ends them."
+                "Limit stress, volume and clock effects to containers with these IDs, so that a restart ends them."
             ),
         },
     ),

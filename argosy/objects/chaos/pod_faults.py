@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import stat
 from collections.abc import Sequence
 from typing import Final
 
@@ -26,8 +27,10 @@ SHAPING: Final = ("delay", "loss", "duplicate", "corrupt", "reorder", "bandwidth
 """The effects on packets that one fault can combine."""
 NETWORK: Final = ("partition", *SHAPING)
 STRESS: Final = ("cpuStress", "memoryStress")
-ON_VOLUMES: Final = ("ioDelay", "ioError", "diskFull")
-ON_CONTAINERS: Final = ("containerKill", "failure", "pause", *STRESS, *ON_VOLUMES)
+ON_VOLUMES: Final = ("ioDelay", "ioError", "diskFull", "ioMistake", "ioAttributes")
+TRACED: Final = (*ON_VOLUMES, "clockSkew")
+"""The effects that a tracer of the pod's processes applies."""
+ON_CONTAINERS: Final = ("containerKill", "failure", "pause", *STRESS, *TRACED)
 HTTP: Final = ("httpAbort", "httpDelay", "httpReplace", "httpPatch")
 """The effects on HTTP traffic, in the order in which they act. One fault can combine them."""
 ENDPOINT_DELAY: Final = "endpointDelay"
@@ -42,6 +45,33 @@ IO_METHODS: Final = (
     *("statfs", "setxattr", "getxattr", "listxattr", "removexattr", "access", "create", "getlk", "setlk", "bmap"),
 )
 """The file operations that a volume effect can select, by their names in FUSE."""
+DATA_METHODS: Final = ("read", "write", "readlink")
+"""The file operations whose data `ioMistake` can damage."""
+FILLINGS: Final = ("zero", "random")
+FILE_KINDS: Final = {
+    "namedPipe": stat.S_IFIFO,
+    "charDevice": stat.S_IFCHR,
+    "blockDevice": stat.S_IFBLK,
+    "directory": stat.S_IFDIR,
+    "regularFile": stat.S_IFREG,
+    "symlink": stat.S_IFLNK,
+    "socket": stat.S_IFSOCK,
+}
+CLOCK_IDS: Final = {
+    "CLOCK_REALTIME": 0,
+    "CLOCK_MONOTONIC": 1,
+    "CLOCK_PROCESS_CPUTIME_ID": 2,
+    "CLOCK_THREAD_CPUTIME_ID": 3,
+    "CLOCK_MONOTONIC_RAW": 4,
+    "CLOCK_REALTIME_COARSE": 5,
+    "CLOCK_MONOTONIC_COARSE": 6,
+    "CLOCK_BOOTTIME": 7,
+    "CLOCK_REALTIME_ALARM": 8,
+    "CLOCK_BOOTTIME_ALARM": 9,
+    "CLOCK_TAI": 11,
+}
+WALL_CLOCKS: Final = ("CLOCK_REALTIME", "CLOCK_REALTIME_COARSE", "CLOCK_REALTIME_ALARM", "CLOCK_TAI")
+"""The clocks that move when a machine's time is set."""
 
 _RATE: Final = re.compile(r"([0-9]{1,15}(?:\.[0-9]{1,9})?)([kmg]?)bit", re.IGNORECASE)
 _FACTORS: Final = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
@@ -143,6 +173,9 @@ def _amount(name: str, options: JsonObject) -> str:
         return _join(amount, subject, percent < 100 and f"({percent:g}%)")
     if name in ("delay", ENDPOINT_DELAY):
         return " ± ".join(filter(None, (options.get("latency"), options.get("jitter"))))
+    if name == "clockSkew":
+        clocks = options.get("clocks") or WALL_CLOCKS
+        return _join(options.get("offset"), tuple(clocks) != WALL_CLOCKS and f"of {list_briefly(clocks)}")
     if name == "cpuStress":
         return f"{options.get('workers')} x {options.get('load')}%"
     if name == "dnsError":

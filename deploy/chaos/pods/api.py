@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from typing import Any, Final, TypedDict, Unpack
+from typing import Any, TypedDict, Unpack
 
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.pods import io_options
+from argosy.deploy.chaos.pods.clock_skew import build_clock_skew
 from argosy.deploy.chaos.pods.injected import InjectedPodFault
 from argosy.deploy.chaos.pods.selectors import parse_peers, parse_target
-from argosy.deploy.chaos.pods.waiting import wait_for
+from argosy.deploy.chaos.pods.waiting import APPLY_TIMEOUT_S, explain_no_effect, is_decided, wait_for
 from argosy.kinds.chaos.group import API_VERSION
-from argosy.objects import meta
 from argosy.objects.chaos import hits, pod_faults
 from argosy.objects.types import JsonObject
-
-APPLY_TIMEOUT_S: Final = 60.0
 
 
 class Options(TypedDict, total=False):
@@ -56,9 +54,9 @@ class PodChaos:
     A target is a pod's name, `service/NAME` or a label selector such as `app=web`. All methods also take `namespace`
     (`*` for all), `labels`, `service`, `count` (choose that many pods at random) and `for_s` (heal after that long).
     A fault follows its pods' labels, unless `select_once` keeps the targets and peers that it chose first.
-    Faults on processes and volumes take `containers`. Network faults take `direction` (`egress`, `ingress` or
-    `both`) and `peers`, which are targets, `NAMESPACE:TARGET` or CIDRs. As in node faults, `from_` and `with_` also
-    name peers, and `one_way` means `egress`.
+    Faults on processes, clocks and volumes take `containers`. Network faults take `direction` (`egress`, `ingress`
+    or `both`) and `peers`, which are targets, `NAMESPACE:TARGET` or CIDRs. As in node faults, `from_` and `with_`
+    also name peers, and `one_way` means `egress`.
 
     HTTP faults select messages by `path`, `method`, `request_headers`, `code`, `response_headers` and `percent`.
     Their `direction` is `ingress` (requests to the pods) by default, and their `stage` is `request` or `response`.
@@ -134,6 +132,12 @@ class PodChaos:
     def memory_stress(self, *targets: str, size: str, **options: Unpack[Options]) -> InjectedPodFault:
         """Use memory in a container's cgroup: a quantity such as `256Mi`, or a share of its limit such as `90%`."""
         return self.inject({"memoryStress": {"size": size}}, *targets, **options)
+
+    def skew_clock(
+        self, *targets: str, skew_s: float, clocks: Sequence[str] = (), **options: Unpack[Options]
+    ) -> InjectedPodFault:
+        """Shift the containers' wall clocks, or `clocks` such as `CLOCK_MONOTONIC`, by `skew_s` seconds."""
+        return self.inject(build_clock_skew(skew_s, _as_list(clocks)), *targets, **options)
 
     def io_delay(
         self,
@@ -235,12 +239,10 @@ class PodChaos:
         is_kept = False
         try:
             latest = self._objects.call(
-                lambda client: wait_for(client, fault, _is_decided, APPLY_TIMEOUT_S), 2 * APPLY_TIMEOUT_S
+                lambda client: wait_for(client, fault, is_decided, APPLY_TIMEOUT_S), 2 * APPLY_TIMEOUT_S
             )
             if latest is None or not pod_faults.took_effect(latest):
-                silence = "the controller manager did not respond; check that it is running"
-                reason = (meta.status(latest).get("message") or silence) if latest else "it was deleted"
-                raise FaultError(f"cannot inject {pod_faults.describe_effect(fault)}: {reason}")
+                raise FaultError(f"cannot inject {pod_faults.describe_effect(fault)}: {explain_no_effect(latest)}")
             is_kept = pod_faults.effect_name(fault) not in pod_faults.ONE_SHOT
             return latest
         finally:
@@ -262,10 +264,6 @@ def _network(options: Options, namespace: str) -> JsonObject:
     if options.get("one_way") and network.setdefault("direction", "Egress") != "Egress":
         raise FaultError(f"one-way means the direction egress, so it cannot be combined with {direction}")
     return network
-
-
-def _is_decided(fault: JsonObject) -> bool:
-    return pod_faults.took_effect(fault) or meta.status(fault).get("phase") != pod_faults.PENDING
 
 
 def _as_list(items: Sequence[str]) -> list[str]:

@@ -14,9 +14,21 @@ from argosy.objects.chaos import pod_faults
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
+APPLY_TIMEOUT_S: Final = 60.0
 HEAL_TIMEOUT_S: Final = 25.0
 """Less than the time after which the controller gives up on a kubelet, which would look like success."""
 RETRY_S: Final = 0.5
+
+
+def is_decided(fault: JsonObject) -> bool:
+    """Return whether a new PodFault has taken effect, or is known not to."""
+    return pod_faults.took_effect(fault) or meta.status(fault).get("phase") != pod_faults.PENDING
+
+
+def explain_no_effect(latest: JsonObject | None) -> str:
+    """Return why a PodFault has not taken effect, given what `wait_for` returned."""
+    silence = "the controller manager did not respond; check that it is running"
+    return (meta.status(latest).get("message") or silence) if latest else "it was deleted"
 
 
 async def wait_until_healed(client: Client, fault: JsonObject) -> JsonObject:

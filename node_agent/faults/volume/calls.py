@@ -19,7 +19,7 @@ _AT_FDCWD: Final = -100
 _AT_SYMLINK_NOFOLLOW: Final = 0x100
 _AT_REMOVEDIR: Final = 0x200
 _FALLOCATE_FREEING_MODES: Final = 0x02 | 0x08
-_RWF_SYNC_FLAGS: Final = 0x02 | 0x04
+RWF_SYNC_FLAGS: Final = 0x02 | 0x04
 _CLONE_IOCTLS: Final = (0x40049409, 0x4020940D)
 _GETLK_COMMANDS: Final = (fcntl.F_GETLK, fcntl.F_OFD_GETLK)
 _SETLK_COMMANDS: Final = (fcntl.F_SETLK, fcntl.F_SETLKW, fcntl.F_OFD_SETLK, fcntl.F_OFD_SETLKW)
@@ -118,11 +118,13 @@ def _find_access(tid: int, name: str, arguments: list[int], operand: Operand) ->
     link = f"/proc/{tid}/cwd" if descriptor == _AT_FDCWD else f"/proc/{tid}/fd/{descriptor}"
     given = "" if operand.path is None else _read_path(tid, arguments[operand.path])
     flags = _read_open_flags(tid, name, arguments)
+    start = ""
     if given:
         at_flags = 0 if operand.at_flags is None else arguments[operand.at_flags]
         follow = operand.follow and not flags & (os.O_NOFOLLOW | os.O_EXCL) and not at_flags & _AT_SYMLINK_NOFOLLOW
         files = MountNamespace(tid)
-        path = files.resolve(given, files.chroot if given.startswith("/") else read_proc_link(link), follow=follow)
+        start = files.chroot if given.startswith("/") else read_proc_link(link)
+        path = files.resolve(given, start, follow=follow)
         mode = files.read_mode(path)
     else:
         path = read_proc_link(link)
@@ -141,12 +143,25 @@ def _find_access(tid: int, name: str, arguments: list[int], operand: Operand) ->
     frees_space = name == "fallocate" and arguments[1] & _FALLOCATE_FREEING_MODES
     if (method in _ALLOCATING and not frees_space) or (method in _CREATING and not mode):
         methods.add(ALLOCATE)
-    return Access(path, frozenset(methods)) if method else None
+    permissions = _find_permissions(name, arguments, method, flags) if mode else 0
+    return Access(path, frozenset(methods), start, permissions) if method else None
+
+
+def _find_permissions(name: str, arguments: list[int], method: str, open_flags: int) -> int:
+    """Return the permissions that a system call needs on the existing file that it names."""
+    if name in ("execve", "execveat", "chdir"):
+        return os.X_OK
+    if method == "access":
+        return arguments[1 if name == "access" else 2] & (os.R_OK | os.W_OK | os.X_OK)
+    if method in ("open", "opendir") and not open_flags & os.O_PATH:
+        wanted = {os.O_RDONLY: os.R_OK, os.O_WRONLY: os.W_OK}.get(open_flags & os.O_ACCMODE, os.R_OK | os.W_OK)
+        return wanted | (os.W_OK if open_flags & os.O_TRUNC else 0)
+    return os.W_OK if name == "truncate" else 0
 
 
 def _is_synchronous(tid: int, name: str, arguments: list[int], descriptor: int) -> bool:
     """Return whether a write also syncs its data, as some databases do instead of calling fsync."""
-    if name == "pwritev2" and arguments[5] & _RWF_SYNC_FLAGS:
+    if name == "pwritev2" and arguments[5] & RWF_SYNC_FLAGS:
         return True
     return bool(processes.read_descriptor_flags(tid, descriptor) & os.O_DSYNC)  # O_SYNC includes this bit.
 

@@ -1,7 +1,8 @@
-"""Keeps one worker running for each pod with volume faults, and replaces a worker that has died or hangs."""
+"""Keeps one worker running for each pod with volume faults or clock skews, and replaces one that dies or hangs."""
 
 from __future__ import annotations
 
+import ctypes
 import functools
 import os
 import re
@@ -18,9 +19,10 @@ from argosy.base.errors import describe_error
 from argosy.base.processes import read_start_ticks
 from argosy.files.open_files import open_descriptor, proc_fd_path
 from argosy.host import Host
+from argosy.node_agent.faults.clock import skewer, vdso
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
-from argosy.node_agent.faults.volume import calls, processes, ptrace
+from argosy.node_agent.faults.volume import attributes, calls, processes, ptrace
 from argosy.node_agent.faults.volume.rules import Container
 from argosy.node_agent.faults.volume.worker import MAX_MESSAGE_BYTES, Worker, deadline_of
 from argosy.node_agent.faults.workers import Workers
@@ -31,7 +33,7 @@ STOP_GRACE_S: Final = 2.0
 
 
 class VolumeFaults:
-    """The effect behind `ioDelay`, `ioError` and `diskFull`. A worker's key is the PID of its pod's shim."""
+    """The effect behind volume faults and `clockSkew`. A worker's key is the PID of its pod's shim."""
 
     def __init__(
         self,
@@ -49,11 +51,14 @@ class VolumeFaults:
     def apply(self, injections: list[Injection]) -> dict[str, Outcome]:
         """Make exactly these injections active, and return the outcomes of those that have one, by ID."""
         by_shim = defaultdict(list)
-        for each in injections:
-            by_shim[each.shim_pid].append(each)
-        for key in set(self._workers.keys()) - set(map(str, by_shim)):
-            self._stop(key, STOP_GRACE_S)
         outcomes: dict[str, Outcome] = {}
+        for each in injections:
+            if obstacle := _find_obstacle(each):
+                outcomes[each.id] = Outcome(obstacle)
+            else:
+                by_shim[each.shim_pid].append(each)
+        for key in set(self._workers.keys()) - set(map(str, by_shim)):
+            self._end(key)
         for shim_pid, wanted in by_shim.items():
             outcomes |= self._apply_to_pod(shim_pid, wanted)
         self._previous_ids = {each.id for each in injections}
@@ -67,21 +72,20 @@ class VolumeFaults:
                 return self._request(key, injections)
             except OSError as error:
                 lapse = f"its tracer process {'hung' if isinstance(error, TimeoutError) else 'died'}"
-            self._stop(key)
-        if obstacle := _find_obstacle(shim_pid):
-            return {each.id: Outcome(obstacle) for each in injections}
         if not read_start_ticks(shim_pid) or max(map(deadline_of, injections)) <= self._host.clock.monotonic():
+            self._end(key)
             return {}  # The worker has ended with its pod or its faults.
         try:
             self._start(shim_pid, injections)
             outcomes = self._request(key, injections)
         except OSError as error:
-            self._stop(key)
+            self._end(key)
             return {each.id: Outcome(f"cannot start the tracer: {describe_error(error)}") for each in injections}
         lapsed = outcomes.keys() if self._previous_ids is None else outcomes.keys() & self._previous_ids
         return outcomes | {each: outcomes[each]._replace(lapse=lapse) for each in lapsed}
 
     def _start(self, shim_pid: int, injections: list[Injection]) -> None:
+        self._stop(str(shim_pid))
         find_container = functools.partial(self._find_container, shim_pid)
         with self._open_socket(str(shim_pid)) as (listener, address):
             with suppress(FileNotFoundError):
@@ -91,6 +95,19 @@ class VolumeFaults:
             listener.setblocking(False)
             worker = Worker(self._host, listener, shim_pid, find_container)
             self._workers.fork(str(shim_pid), lambda: worker.run(injections), descriptors=[listener.fileno()])
+
+    def _end(self, key: str) -> None:
+        """Stop a worker, and restore the clocks if it did not. Raises OSError if one stays skewed."""
+        if key not in set(self._workers.keys()):
+            return
+        self._stop(key, STOP_GRACE_S)
+        if _has_skewed_clock(int(key)):
+            self._start(int(key), [])
+            with suppress(OSError):  # A worker without injections restores the clocks and exits, which ends this.
+                self._request(key, [])
+            if _has_skewed_clock(int(key)):
+                raise OSError("cannot restore the clock of a pod's process; detach any debugger from it")
+            self._stop(key)
 
     def _stop(self, key: str, grace_s: float = 0.0) -> None:
         self._workers.stop(key, grace_s)
@@ -115,17 +132,29 @@ class VolumeFaults:
             yield opened, f"{proc_fd_path(directory)}/{key}.sock"
 
 
-def _find_obstacle(shim_pid: int) -> str:
-    """Return what this node or pod lacks for volume faults, with the remedy, or "" if nothing is missing."""
+def _has_skewed_clock(shim_pid: int) -> bool:
+    return any(map(skewer.is_skewed, processes.list_family(shim_pid)))
+
+
+def _find_obstacle(injection: Injection) -> str:
+    """Return what this node or pod lacks for an injection, with the remedy, or "" if nothing is missing."""
+    faults = "clock skews" if injection.clock_skew else "volume faults"
     release = os.uname().release
-    if not shim_pid:
-        return "volume faults need a pod that containerd runs with crun or runc; use such a node and RuntimeClass"
-    if ptrace.MACHINE not in ptrace.AUDIT_ARCH_BY_MACHINE:
-        return f"volume faults are not supported on {ptrace.MACHINE}; run the pod on an x86_64 or aarch64 node"
-    if tuple(map(int, re.findall(r"\d+", release)[:2])) < ptrace.MIN_KERNEL:
-        return f"volume faults need Linux 5.3 or newer, but this node runs {release}; upgrade its kernel"
+    if not injection.shim_pid:
+        return f"{faults} need a pod that containerd runs with crun or runc; use such a node and RuntimeClass"
     try:
-        calls.load_names()
+        if injection.clock_skew:
+            vdso.load_layout()
+    except vdso.Unsupported as error:
+        return describe_error(error)
+    if injection.volume_rule and injection.volume_rule.attributes and ptrace.MACHINE != attributes.MACHINE:
+        return f"ioAttributes is not supported on {ptrace.MACHINE}; run the pod on an {attributes.MACHINE} node"
+    if ptrace.MACHINE not in ptrace.AUDIT_ARCH_BY_MACHINE:
+        return f"{faults} are not supported on {ptrace.MACHINE}; run the pod on an x86_64 or aarch64 node"
+    if tuple(map(int, re.findall(r"\d+", release)[:2])) < ptrace.MIN_KERNEL:
+        return f"{faults} need Linux 5.3 or newer, but this node runs {release}; upgrade its kernel"
+    try:
+        ctypes.CDLL(calls.LIBSECCOMP)
     except OSError:
-        return f"volume faults need {calls.LIBSECCOMP}; install the package libseccomp2 or libseccomp on the node"
+        return f"{faults} need {calls.LIBSECCOMP}; install the package libseccomp2 or libseccomp on the node"
     return ""

@@ -10,14 +10,16 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.host import Host
+from argosy.node_agent.faults.clock.skewer import Skewer
+from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.volume import calls, ptrace
+from argosy.node_agent.faults.volume.actions import Action, Stop, choose_action
 from argosy.node_agent.faults.volume.paths import read_proc_link
 from argosy.node_agent.faults.volume.rules import ALLOCATE, Container, Rule
 
-_FREE_BLOCKS_OFFSET: Final = 24
-_FREE_BLOCKS_BYTES: Final = 16
-"""Where `struct statfs` has `f_bfree` and `f_bavail`."""
 _DATA_METHODS: Final = frozenset({"read", "write", "fsync", ALLOCATE})
+_SKEWS: Final = ""
+"""The key of the one action that all clock skews share."""
 
 
 @dataclass
@@ -26,24 +28,25 @@ class _Hit:
 
     name: str
     entered_s: float
-    rules: dict[str, Rule]
-    statfs_address: int
-    """The address of a result that must show no free space, or 0."""
+    actions: dict[str, Action]
+    """What each fault does to it, by injection ID."""
 
     @property
     def due_s(self) -> float:
-        return self.entered_s + sum(rule.latency_s for rule in self.rules.values())
+        return self.entered_s + sum(action.latency_s for action in self.actions.values())
 
     @property
     def errno(self) -> int:
-        return next((rule.errno for rule in self.rules.values() if rule.errno), 0)
+        return next((action.errno for action in self.actions.values() if action.errno), 0)
 
 
 class Interceptor:
     """Delays a system call by leaving its thread stopped, and fails one by making the kernel skip it."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: Host, skewer: Skewer, counters: HitCounters) -> None:
         self._host = host
+        self._skewer = skewer
+        self._counters = counters
         self._names = calls.load_names()
         self._audit_arch = ptrace.AUDIT_ARCH_BY_MACHINE[ptrace.MACHINE]
         self._held: dict[int, _Hit] = {}
@@ -62,7 +65,7 @@ class Interceptor:
         self.rules = rules
         self.warnings = {key: self.warnings.get(key) or rule.find_warnings() for key, rule in rules.items()}
         for hit in self._held.values():
-            hit.rules = {key: rule for key, rule in hit.rules.items() if key in rules}
+            hit.actions = {key: action for key, action in hit.actions.items() if key in (*rules, _SKEWS)}
 
     def affects(self, container: Container) -> bool:
         """Return whether any rule applies to a container."""
@@ -77,9 +80,11 @@ class Interceptor:
         """Handle a thread's entry to or exit from a system call, and return whether it must stay stopped."""
         if hit := self._returning.pop(tid, None):
             if hit.errno:  # A seccomp filter may have replaced the error that was set on entry.
-                ptrace.set_errno(tid, hit.errno)
-            elif ptrace.read_result(tid) == 0:
-                ptrace.clear_memory(tid, hit.statfs_address + _FREE_BLOCKS_OFFSET, _FREE_BLOCKS_BYTES)
+                ptrace.set_result(tid, -hit.errno)
+            elif (result := ptrace.read_result(tid)) >= 0:
+                for key, action in hit.actions.items():
+                    if action.edit and key in (*self.rules, _SKEWS) and action.edit(result):
+                        self._counters.add(key)
         elif (call := ptrace.read_call(tid)) and (hit := self._match(tid, container, call)):
             self._held[tid] = hit
             return True
@@ -96,7 +101,7 @@ class Interceptor:
                 if hit.errno and hit.name != "close":  # Linux frees a descriptor even if closing it fails.
                     ptrace.fail_call(tid, hit.errno)
                 ptrace.resume(tid, ptrace.SYSCALL)
-                if hit.errno or hit.statfs_address:
+                if hit.errno or any(action.edit for action in hit.actions.values()):
                     self._returning[tid] = hit
         return min((hit.due_s for hit in self._held.values()), default=math.inf) - now_s
 
@@ -114,6 +119,10 @@ class Interceptor:
         if call.audit_arch != self._audit_arch:
             message = f"container {container.name} runs a 32-bit program, which is not affected"
             self._warn("32-bit", message, lambda rule: rule.affects(container))
+        elif edit := self._skewer.find_edit(tid, container, call):
+            return _Hit("", self._host.clock.monotonic(), {_SKEWS: Action(edit=edit)})
+        elif not self.affects(container):
+            return None
         elif (name := self._names.get(call.number, "")) in calls.OPERANDS:
             return self._match_accesses(tid, container, name, call.arguments)
         elif interface := calls.ASYNCHRONOUS.get(name):
@@ -128,18 +137,14 @@ class Interceptor:
     def _match_accesses(self, tid: int, container: Container, name: str, arguments: list[int]) -> _Hit | None:
         if not (accesses := calls.find_accesses(tid, name, arguments)):
             return None
-        rules = {
-            key: rule
-            for key, rule in self.rules.items()
-            if any(rule.selects(container, access) for access in accesses)
-            and self._host.rng.random() * 100 < rule.percent
+        stop = Stop(tid, container, name, arguments, accesses)
+        actions = {
+            key: each for key, rule in self.rules.items() if (each := choose_action(rule, stop, self._host.rng))
         }
-        shows_full = "statfs" in accesses[0].methods and any(
-            ALLOCATE in rule.methods and rule.covers(container, accesses[0].path) for rule in self.rules.values()
-        )
-        if not rules and not shows_full:
-            return None
-        return _Hit(name, self._host.clock.monotonic(), rules, arguments[1] if shows_full else 0)
+        for key, action in actions.items():
+            if action.is_hit:
+                self._counters.add(key)
+        return _Hit(name, self._host.clock.monotonic(), actions) if actions else None
 
     def report_denial(self, container: Container) -> None:
         """Add a warning that a system call of a container could not be inspected."""
@@ -153,4 +158,4 @@ class Interceptor:
 
 
 def _is_about_data(rule: Rule) -> bool:
-    return not rule.methods or bool(rule.methods & _DATA_METHODS)
+    return not rule.attributes and (not rule.methods or bool(rule.methods & _DATA_METHODS))

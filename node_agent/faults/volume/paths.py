@@ -50,12 +50,16 @@ class MountNamespace:
                 resolved = self.chroot
         return resolved or "/"
 
+    def read_attributes(self, resolved: str) -> os.stat_result | None:
+        """Return the attributes of a resolved path, or None if it does not exist."""
+        try:
+            return os.lstat(self._top + resolved)
+        except OSError:
+            return None
+
     def read_mode(self, resolved: str) -> int:
         """Return the `st_mode` of a resolved path, or 0 if it does not exist."""
-        try:
-            return os.lstat(self._top + resolved).st_mode
-        except OSError:
-            return 0
+        return file.st_mode if (file := self.read_attributes(resolved)) else 0
 
     def _read_link(self, path: str) -> str:
         own = _OWN_PROC.fullmatch(path)

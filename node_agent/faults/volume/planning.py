@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import errno
 
-from argosy.node_agent.faults.volume.rules import ALLOCATE, Rule, clean_path
+import msgspec
+
+from argosy.node_agent.faults.volume.rules import ALLOCATE, Mistake, Rule, clean_path
 from argosy.objects import durations, meta
 from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
@@ -14,13 +16,10 @@ def build_rule(fault: JsonObject, pod: JsonObject) -> Rule:
     """Return the rule for the selected containers that mount the volume. Raises ValueError if none does."""
     effect = pod_faults.effect_name(fault)
     options = pod_faults.effects(fault)[effect]
-    target = meta.spec(fault)["target"]
     volume_path = clean_path(options["volumePath"])
     mounts = {
         container["name"]: {clean_path(mount["mountPath"]) for mount in container.get("volumeMounts") or ()}
-        for field in ("containers", "initContainers", "ephemeralContainers")
-        for container in meta.spec(pod).get(field) or ()
-        if not target.get("containers") or container["name"] in target["containers"]
+        for container in list_containers(fault, pod)
     }
     names = tuple(name for name, paths in mounts.items() if volume_path in paths)
     if not names:
@@ -28,13 +27,34 @@ def build_rule(fault: JsonObject, pod: JsonObject) -> Rule:
         remedy = f"choose from {choices}" if choices else "add a volume, such as an emptyDir"
         raise ValueError(f"no volume is mounted at {volume_path} in container {' or '.join(mounts)}; {remedy}")
     is_full = effect == "diskFull"
+    methods = frozenset([ALLOCATE] if is_full else options.get("methods") or ())
+    if effect == "ioMistake":
+        methods = (methods or frozenset(pod_faults.DATA_METHODS)).intersection(pod_faults.DATA_METHODS)
     return Rule(
         volume_path,
         names,
         path=options.get("path") or "",
-        methods=frozenset([ALLOCATE] if is_full else options.get("methods") or ()),
+        methods=methods,
         percent=options.get("percent", 100),
         latency_s=durations.parse_go_duration(options["latency"]) if effect == "ioDelay" else 0.0,
         errno=errno.ENOSPC if is_full else options.get("errno", 0),
-        container_ids=tuple(each.rpartition("/")[2] for each in target.get("containerIDs") or ()),
+        container_ids=list_container_ids(fault),
+        mistake=msgspec.convert(options, Mistake) if effect == "ioMistake" else None,
+        attributes=options.get("attributes"),
     )
+
+
+def list_containers(fault: JsonObject, pod: JsonObject) -> list[JsonObject]:
+    """Return the specs of the containers that a fault names, or else of all, including init and ephemeral ones."""
+    names = meta.spec(fault)["target"].get("containers")
+    return [
+        container
+        for field in ("containers", "initContainers", "ephemeralContainers")
+        for container in meta.spec(pod).get(field) or ()
+        if not names or container["name"] in names
+    ]
+
+
+def list_container_ids(fault: JsonObject) -> tuple[str, ...]:
+    """Return the IDs of the containers that a fault is limited to, without the runtime's prefix."""
+    return tuple(each.rpartition("/")[2] for each in meta.spec(fault)["target"].get("containerIDs") or ())

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base.processes import read_stat
+from argosy.node_agent.faults.volume import ptrace
 from argosy.node_agent.faults.volume.paths import MountNamespace
 from argosy.node_agent.faults.volume.rules import Container, clean_path
 
@@ -26,6 +27,35 @@ def read_status(tid: int) -> dict[str, str]:
 def read_descriptor_flags(tid: int, descriptor: int) -> int:
     """Return the flags of a thread's open file, such as O_SYNC. Raises OSError if it is closed."""
     return int(_read(tid, f"fdinfo/{descriptor}").partition("flags:")[2].split()[0], 8)
+
+
+def read_position(tid: int, descriptor: int) -> int:
+    """Return the file offset of a thread's open file. Raises OSError if it is closed."""
+    return int(_read(tid, f"fdinfo/{descriptor}").partition("pos:")[2].split()[0])
+
+
+def read_program_counter(tid: int) -> int | None:
+    """Return the address at which a thread will continue, 0 if it has ended, or None while it is running."""
+    try:
+        last = _read(tid, "syscall").split()[-1]
+    except (FileNotFoundError, ProcessLookupError):
+        return 0
+    except OSError:
+        return None
+    return None if last == "running" else int(last, 16)
+
+
+def interrupt(tid: int) -> bool:
+    """Keep a thread from running until this process resumes it, or return False if this process does not trace it."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        status = read_status(tid)
+        if status["State"].startswith(("Z", "X")):
+            return True
+        if int(status["TracerPid"]) != os.getpid():
+            return False
+        if not status["State"].startswith("t"):
+            ptrace.interrupt(tid)
+    return True
 
 
 def list_family(ancestor: int) -> list[int]:

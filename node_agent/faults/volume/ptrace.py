@@ -39,7 +39,7 @@ _NT_ARM_SYSTEM_CALL: Final = 0x404
 _ptrace: Final = ctypes.CFUNCTYPE(ctypes.c_long, *[ctypes.c_long] * 4, use_errno=True)(("ptrace", libc))
 _buffer: Final = ctypes.create_string_buffer(128)
 _ADDRESS: Final = ctypes.addressof(_buffer)
-_SYSCALL_INFO: Final = struct.Struct("B3xI16xq6Q")
+_SYSCALL_INFO: Final = struct.Struct("B3xIQ8xq6Q")
 _INFO_ENTRY: Final = 1
 _Iovec = ctypes.c_ulong * 2
 
@@ -50,11 +50,18 @@ class Call(NamedTuple):
     audit_arch: int
     number: int
     arguments: list[int]
+    address: int
+    """The address of the next instruction."""
 
 
 def seize(tid: int) -> None:
     """Trace a thread and all that it starts. The thread stops before its next system call."""
     check_libc_result(_ptrace(_SEIZE, tid, 0, _OPTIONS))
+    interrupt(tid)
+
+
+def interrupt(tid: int) -> None:
+    """Make a traced thread stop before its next instruction."""
     check_libc_result(_ptrace(_INTERRUPT, tid, 0, 0))
 
 
@@ -66,14 +73,14 @@ def resume(tid: int, request: int, signal_number: int = 0) -> None:
 def read_call(tid: int) -> Call | None:
     """Return the system call that a stopped thread is entering, or None if it is leaving one."""
     check_libc_result(_ptrace(_GET_SYSCALL_INFO, tid, _SYSCALL_INFO.size, _ADDRESS))
-    operation, audit_arch, number, *arguments = _SYSCALL_INFO.unpack_from(_buffer)
-    return Call(audit_arch, number, arguments) if operation == _INFO_ENTRY else None
+    operation, audit_arch, address, number, *arguments = _SYSCALL_INFO.unpack_from(_buffer)
+    return Call(audit_arch, number, arguments, address) if operation == _INFO_ENTRY else None
 
 
 def read_result(tid: int) -> int:
     """Return the result of the system call that a stopped thread is leaving."""
     check_libc_result(_ptrace(_GET_SYSCALL_INFO, tid, _SYSCALL_INFO.size, _ADDRESS))
-    _, _, result, *_ = _SYSCALL_INFO.unpack_from(_buffer)
+    _, _, _, result, *_ = _SYSCALL_INFO.unpack_from(_buffer)
     return int(result)
 
 
@@ -90,18 +97,18 @@ def is_signal_from_kernel(tid: int) -> bool:
     return bool(code > 0)
 
 
-def set_errno(tid: int, number: int) -> None:
-    """Replace the result of a stopped thread's system call with an error."""
+def set_result(tid: int, result: int) -> None:
+    """Replace the result of a stopped thread's system call. An error is the negative of its number."""
     if MACHINE == "x86_64":
-        check_libc_result(_ptrace(_POKEUSER, tid, _RAX_OFFSET, -number))
+        check_libc_result(_ptrace(_POKEUSER, tid, _RAX_OFFSET, result))
     else:
-        _set_first_register(tid, _NT_PRSTATUS, struct.pack("q", -number))
+        _set_first_register(tid, _NT_PRSTATUS, struct.pack("q", result))
 
 
 def fail_call(tid: int, number: int) -> None:
     """Make the kernel skip the system call that a thread is entering, and return an error from it."""
     # In this order, a skipped call cannot appear successful, whenever the tracer is killed.
-    set_errno(tid, number)
+    set_result(tid, -number)
     if MACHINE == "x86_64":
         check_libc_result(_ptrace(_POKEUSER, tid, _ORIG_RAX_OFFSET, -1))
     else:
@@ -121,9 +128,9 @@ def read_memory(tid: int, address: int, size_bytes: int) -> bytes:
     return data.raw[:count]
 
 
-def clear_memory(tid: int, address: int, size_bytes: int) -> None:
-    """Overwrite a thread's memory with zeros."""
-    _transfer("process_vm_writev", tid, address, ctypes.create_string_buffer(size_bytes))
+def write_memory(tid: int, address: int, data: bytes) -> None:
+    """Overwrite a thread's writable memory."""
+    _transfer("process_vm_writev", tid, address, ctypes.create_string_buffer(data, len(data)))
 
 
 def _transfer(function: str, tid: int, address: int, data: ctypes.Array[ctypes.c_char]) -> int:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
@@ -20,6 +20,10 @@ class Access(NamedTuple):
     path: str
     """The file's path in the container, without symlinks."""
     methods: frozenset[str]
+    start: str = ""
+    """The directory at which the lookup of the path begins."""
+    permissions: int = 0
+    """The permissions on the file itself that the call needs, such as `os.R_OK`."""
 
 
 class Container(NamedTuple):
@@ -29,6 +33,18 @@ class Container(NamedTuple):
     name: str
     mounts: dict[str, str]
     """The path of each mount as the pod's spec has it, by its path without symlinks."""
+
+    def is_among(self, names: tuple[str, ...], ids: tuple[str, ...]) -> bool:
+        """Return whether the container has one of these names and, if there are any, one of these IDs."""
+        return self.name in names and (not ids or self.id in ids)
+
+
+class Mistake(Struct, frozen=True, rename="camel"):
+    """How the data of one read or write is damaged."""
+
+    filling: str
+    max_occurrences: int
+    max_length: int
 
 
 class Rule(Struct, frozen=True):
@@ -45,10 +61,13 @@ class Rule(Struct, frozen=True):
     errno: int = 0
     container_ids: tuple[str, ...] = ()
     """If not empty, the only instances of the containers that are affected."""
+    mistake: Mistake | None = None
+    attributes: dict[str, Any] | None = None
+    """The attributes that files appear to have, as in the effect `ioAttributes`."""
 
     def affects(self, container: Container) -> bool:
         """Return whether the rule applies to a container."""
-        return container.name in self.containers and (not self.container_ids or container.id in self.container_ids)
+        return container.is_among(self.containers, self.container_ids)
 
     def covers(self, container: Container, path: str) -> bool:
         """Return whether a container's file is on the volume and matches the rule's glob."""

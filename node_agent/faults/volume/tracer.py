@@ -1,7 +1,8 @@
-"""Keeps every thread of a pod's affected containers traced, and passes their system calls to the interceptor.
+"""Keeps every thread of a pod's affected containers traced, for the interceptor and the skewer.
 
 The pod's shim and the OCI runtime are traced too, but stop only for signals and when they start a thread or program.
 A new container or an exec session is therefore caught before its first instruction, without the kubelet's help.
+The same holds for a container with only a clock skew, whose system calls therefore run at full speed.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import signal
 from collections.abc import Callable
 from typing import Final
 
+from argosy.node_agent.faults.clock.skewer import Skewer, is_skewed
 from argosy.node_agent.faults.volume import processes, ptrace
 from argosy.node_agent.faults.volume.interceptor import Interceptor
 from argosy.node_agent.faults.volume.rules import Container
@@ -23,14 +25,23 @@ class Tracer:
     """Traces the descendants of a shim. `find_container` returns a thread's container, or None for the runtime."""
 
     def __init__(
-        self, shim_pid: int, interceptor: Interceptor, find_container: Callable[[int], Container | None]
+        self,
+        shim_pid: int,
+        interceptor: Interceptor,
+        skewer: Skewer,
+        find_container: Callable[[int], Container | None],
     ) -> None:
         self._shim_pid = shim_pid
         self._interceptor = interceptor
+        self._skewer = skewer
         self._find_container = find_container
         self._threads: dict[int, Container | None] = {}
         self._seized: set[int] = set()
         """The threads that have not stopped yet. Each may be in the middle of starting an untraced child."""
+        self._newborn: set[int] = set()
+        """The processes that were created or have started a program, and whose vDSO has not been checked since."""
+        self._free_running: set[int] = set()
+        """The threads of containers that do not stop at their system calls."""
         self.needs_scan = True
         self.error = ""
         """Why the latest scan could not trace every thread."""
@@ -40,25 +51,38 @@ class Tracer:
         """Whether the shim and all that it started have exited."""
         return not self._threads and not self.error
 
-    def scan(self) -> None:
-        """Start tracing the threads that should be traced and are not."""
-        self.needs_scan = False
+    def scan(self) -> bool:
+        """Trace the threads that should be traced, update their clocks, and return whether all are up to date."""
         self.error = ""
+        self._skewer.error = ""
+        containers = {}
         for pid in processes.list_family(self._shim_pid):
             for tid in processes.list_threads(pid):
                 try:
-                    self._seize(tid)
+                    self._seize(pid, tid)
                 except OSError as error:
                     self.error = self.error or _explain_refusal(tid, error)
-            if container := self._threads.get(pid):
-                for path in sorted(processes.list_mapped_files(pid)):
-                    self._interceptor.report_mapping(container, path)
+                if container := self._threads.get(tid):
+                    containers[pid] = container
+        for pid, container in containers.items():
+            for path in sorted(processes.list_mapped_files(pid)) if self._interceptor.affects(container) else ():
+                self._interceptor.report_mapping(container, path)
+        for tid in self._free_running:
+            if self._choose_request(tid) != ptrace.CONT:
+                processes.interrupt(tid)
+        is_synced = self._skewer.sync(containers)
+        self.needs_scan = not is_synced and not self._skewer.error
+        return is_synced
 
-    def _seize(self, tid: int) -> None:
+    def _seize(self, pid: int, tid: int) -> None:
+        self._adopt(tid)
         if tid in self._threads:
             return
-        container = self._find_container(tid)
-        if container is None or self._interceptor.affects(container):
+        if (container := self._find_container(tid)) is None:
+            is_wanted = bool(self._interceptor.rules or self._skewer.skews)
+        else:
+            is_wanted = self._interceptor.affects(container) or self._skewer.affects(container) or is_skewed(pid)
+        if is_wanted:
             ptrace.seize(tid)
             self._threads[tid] = container
             self._seized.add(tid)
@@ -94,6 +118,7 @@ class Tracer:
             self._forget(ptrace.read_event_tid(tid))
             self._forget(tid)
             self._threads[tid] = container
+            self._newborn.add(tid)
             self._resume(tid)
         elif event:
             self._adopt(ptrace.read_event_tid(tid))
@@ -123,14 +148,31 @@ class Tracer:
             creator = int(status["PPid" if int(status["Tgid"]) == tid else "Tgid"])
             if int(status["TracerPid"]) == os.getpid():
                 self._threads[tid] = self._threads[creator] if creator in self._threads else self._find_container(tid)
+                if int(status["Tgid"]) == tid:
+                    self._newborn.add(tid)
 
     def _resume(self, tid: int, signal_number: int = 0) -> None:
-        if (container := self._threads.get(tid)) is None:
-            ptrace.resume(tid, ptrace.CONT, signal_number)
-        elif self._interceptor.affects(container):
-            ptrace.resume(tid, ptrace.SYSCALL, signal_number)
-        else:
+        container = self._threads.get(tid)
+        if container and tid in self._newborn and not self._skewer.sync({tid: container}):
+            self.needs_scan = True
+        self._newborn.discard(tid)
+        request = self._choose_request(tid)
+        if request == ptrace.DETACH:
             self._detach(tid, signal_number)
+            return
+        ptrace.resume(tid, request, signal_number)
+        if container and request == ptrace.CONT:
+            self._free_running.add(tid)
+        else:
+            self._free_running.discard(tid)
+
+    def _choose_request(self, tid: int) -> int:
+        """Return the ptrace request with which a thread should be resumed."""
+        if (container := self._threads.get(tid)) is None:
+            return ptrace.CONT
+        if self._interceptor.affects(container) or self._skewer.needs_calls(tid, container):
+            return ptrace.SYSCALL
+        return ptrace.CONT if self._skewer.affects(container) else ptrace.DETACH
 
     def _detach(self, tid: int, signal_number: int) -> None:
         ptrace.resume(tid, ptrace.DETACH, signal_number)
@@ -138,7 +180,10 @@ class Tracer:
 
     def _forget(self, tid: int) -> None:
         self._threads.pop(tid, None)
+        self._newborn.discard(tid)
+        self._free_running.discard(tid)
         self._interceptor.forget(tid)
+        self._skewer.forget(tid)
 
 
 def _is_crash(tid: int, signal_number: int) -> bool:

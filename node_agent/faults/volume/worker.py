@@ -1,4 +1,7 @@
-"""The process that holds all volume faults of one pod. Its exit heals them, because the kernel then detaches it."""
+"""The process that holds all volume faults and clock skews of one pod, because a thread can have only one tracer.
+
+Any exit heals the volume faults, because the kernel then detaches it. If it is killed, the clocks stay skewed.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,9 @@ from typing import Final
 import msgspec
 
 from argosy.host import Host
+from argosy.node_agent.faults.clock.skewer import Skewer
 from argosy.node_agent.faults.effect import Outcome
+from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.volume.interceptor import Interceptor
 from argosy.node_agent.faults.volume.rules import Container
@@ -32,6 +37,9 @@ MAX_LOAD: Final = 0.25
 """The share of a CPU that the worker may use within a window before its faults get a warning."""
 DRAIN_S: Final = 0.5
 """How long the worker waits at its end for failed calls to return. Those of a paused container do not."""
+MAX_SCANS: Final = 20
+SCAN_TIMEOUT_S: Final = 1.5
+"""How often and how long the worker tries in a row to update all clocks. It tries again on each request."""
 _WAKING_SIGNALS: Final = (signal.SIGCHLD, signal.SIGIO, signal.SIGTERM)
 
 
@@ -43,8 +51,10 @@ class Worker:
     ) -> None:
         self._clock = host.clock
         self._listener = listener
-        self._interceptor = Interceptor(host)
-        self._tracer = Tracer(shim_pid, self._interceptor, find_container)
+        self._skewer = Skewer(host.clock)
+        self._counters = HitCounters()
+        self._interceptor = Interceptor(host, self._skewer, self._counters)
+        self._tracer = Tracer(shim_pid, self._interceptor, self._skewer, find_container)
         self._injections: list[Injection] = []
         self._window_start_s = host.clock.monotonic()
         self._window_start_cpu_s = 0.0
@@ -99,10 +109,14 @@ class Worker:
         now_s = self._clock.monotonic()
         self._injections = [each for each in injections if deadline_of(each) > now_s]
         rules = {each.id: each.volume_rule for each in self._injections if each.volume_rule}
-        if rules != self._interceptor.rules or self._tracer.needs_scan:
+        self._counters.update(self._injections)
+        has_new_skews = self._skewer.set_injections(self._injections)
+        if has_new_skews or rules != self._interceptor.rules or self._tracer.needs_scan:
             self._interceptor.set_rules(rules)
-            if rules:
-                self._tracer.scan()
+            for _ in range(MAX_SCANS):
+                if self._tracer.scan() or self._clock.monotonic() > now_s + SCAN_TIMEOUT_S:
+                    break
+                self._trace()
 
     def _respond(self) -> None:
         """Serve the waiting requests. An injector that dies in the middle of one changes nothing."""
@@ -111,13 +125,18 @@ class Worker:
                 with self._listener.accept()[0] as connection:
                     connection.settimeout(REQUEST_TIMEOUT_S)
                     injections = msgspec.json.decode(connection.recv(MAX_MESSAGE_BYTES), type=list[Injection])
-                    self._tracer.needs_scan |= bool(self._tracer.error)
+                    self._tracer.needs_scan |= bool(self._tracer.error or self._skewer.error)
                     self._update(injections)
-                    outcomes = {
-                        key: Outcome(self._tracer.error, "; ".join(warnings.values()))
-                        for key, warnings in self._interceptor.warnings.items()
-                    }
-                    connection.send(msgspec.json.encode(outcomes))
+                    connection.send(msgspec.json.encode(self._list_outcomes()))
+
+    def _list_outcomes(self) -> dict[str, Outcome]:
+        error = self._tracer.error
+        skewer = self._skewer
+        return {
+            **{key: Outcome(error, "; ".join(each.values())) for key, each in self._interceptor.warnings.items()},
+            **{key: Outcome(error or skewer.error, skewer.warnings.get(key, "")) for key in skewer.skews},
+            **{key: Outcome(reason) for key, reason in skewer.rejections.items()},
+        }
 
 
 def deadline_of(injection: Injection) -> float:

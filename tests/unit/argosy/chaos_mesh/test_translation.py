@@ -118,6 +118,30 @@ def test_io_chaos_is_bound_to_one_container() -> None:
     assert (fault["target"]["containers"], fault["target"]["containerIDs"]) == (["app"], ["id-app"])
 
 
+def test_a_mistake_keeps_its_methods_and_an_override_ignores_them() -> None:
+    mistake = {"filling": "random", "maxOccurrences": 2, "maxLength": 9}
+    spec = {**DISK, "methods": ["READ"], "mistake": mistake, "attr": {"perm": 0}}
+    files = {"volumePath": "/data", "percent": 100}
+    for action, effect in (
+        ("mistake", {"ioMistake": {**files, "methods": ["read"], **mistake}}),
+        ("attrOverride", {"ioAttributes": {**files, "attributes": {"perm": 0}}}),
+    ):
+        (fault,) = fault_specs(experiment("IOChaos", **spec | {"action": action}), "default/a/app")
+        assert fault["effect"] == effect
+
+
+def test_time_chaos_shifts_one_clock_of_one_container() -> None:
+    (fault,) = fault_specs(experiment("TimeChaos", timeOffset="-10m100ns"), "default/a/app")
+    assert fault["effect"] == {"clockSkew": {"offset": "-10m100ns", "clocks": ["CLOCK_REALTIME"]}}
+    assert (fault["target"]["containers"], fault["target"]["containerIDs"]) == (["app"], ["id-app"])
+
+
+def test_the_lowest_rate_is_one_byte_per_second() -> None:
+    spec = {"action": "bandwidth", "bandwidth": {"rate": "1bps", "limit": 20_000, "buffer": 10_000}}
+    (fault,) = fault_specs(experiment("NetworkChaos", **spec, direction="to"), "default/a")
+    assert fault["effect"]["bandwidth"]["rate"] == "8bit"
+
+
 @pytest.mark.parametrize(("size", "expected"), [("256MB", "256000000"), ("1GiB", "1073741824"), ("50%", "50%")])
 def test_stress_has_a_fault_for_each_stressor_and_container(size: str, expected: str) -> None:
     obj = experiment("StressChaos", stressors={"cpu": {"workers": 2}, "memory": {"workers": 4, "size": size}})

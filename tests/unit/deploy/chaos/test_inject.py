@@ -91,6 +91,7 @@ def test_invalid_fault_is_rejected_with_a_reason(layout: Layout, process: subpro
         (lambda: chaos.fill_disk("etcd-1", percent=50), "--store-disk"),
         (lambda: chaos.slow_disk("scheduler-1", sync_ms=5), "choose an etcd member"),
         (lambda: chaos.skew_clock("node-1/containerd", skew_s=5), "cannot be skewed"),
+        (lambda: chaos.skew_clock("etcd-1", skew_s=5, pods=True), "only a node has pods"),
         (lambda: chaos.loss("etcd-1", percent=0), "more than 0 and at most 100"),
         (lambda: chaos.delay("etcd-1", delay_ms=5, jitter_ms=6), "between 0 and the delay"),
         (lambda: chaos.rate("etcd-1", bits_per_s=5), "at least 8000"),

@@ -21,7 +21,7 @@ from argosy.objects.types import JsonObject
 
 _SCHEMAS_WITHOUT: Final = {
     **dict.fromkeys(("IOChaos", "HTTPChaos"), ("1",)),
-    **dict.fromkeys(api.WORKFLOW_KINDS, ("1", "2")),
+    **dict.fromkeys(("TimeChaos", *api.WORKFLOW_KINDS), ("1", "2")),
 }
 """The versions of the CRDs in which a kind is only a placeholder."""
 

@@ -32,6 +32,12 @@ class DryRun:
         ),
         ("io-error --volume-path /d --errno enospc", {"volume_path": "/d", "errno": 28}, "ioError errno 28 on /d"),
         ("fill-disk --volume-path /d -c db", {"volume_path": "/d", "containers": "db"}, "diskFull on /d"),
+        ("skew-clock --by -90s -c db", {"skew_s": -90, "containers": "db"}, "clockSkew -1m30s: pod web"),
+        (
+            "skew-clock --by 2d --clock monotonic",
+            {"skew_s": 172_800, "clocks": "CLOCK_MONOTONIC"},
+            "48h0m0s of CLOCK_M",
+        ),
         ("http-abort --port 80 --direction egress", {"port": 80, "direction": "EGRESS"}, "outgoing requests"),
         (
             "http-delay --port 80 --by 5millis --percent 10",

@@ -36,18 +36,20 @@ async def test_missing_crd_does_not_keep_the_other_kinds_from_starting(world: Me
 
 
 @scene(with_mesh)
-async def test_placeholder_crd_of_an_earlier_release_is_upgraded(world: MeshWorld) -> None:
-    placeholder = next(each for each in crds.CRDS if each["spec"]["names"]["kind"] == "TimeChaos")
-    old = meta.copy_object(next(each for each in crds.CRDS if each["spec"]["names"]["kind"] == "HTTPChaos"))
-    old["metadata"]["annotations"][api.CRD_ANNOTATION] = "1"
-    old["spec"]["versions"] = placeholder["spec"]["versions"]
-    await world.cluster.client.customresourcedefinitions.delete(meta.name(old))
-    await world.cluster.settle(2)
-    await world.cluster.client.customresourcedefinitions.create(old, field_manager="argosy-up")
-    await world.cluster.settle(1)
-    abort = experiment("HTTPChaos", **HTTP, abort=True)
-    with pytest.raises(ApiError, match="argosy addons add chaos-mesh"):
-        await world.apply(abort)
+async def test_placeholder_crds_of_earlier_releases_are_upgraded(world: MeshWorld) -> None:
+    by_kind = {each["spec"]["names"]["kind"]: each for each in crds.CRDS}
+    experiments = {"1": experiment("HTTPChaos", **HTTP, abort=True), "2": experiment("TimeChaos", timeOffset="1h")}
+    for version, obj in experiments.items():
+        old = meta.copy_object(by_kind[obj["kind"]])
+        old["metadata"]["annotations"][api.CRD_ANNOTATION] = version
+        old["spec"]["versions"] = by_kind["JVMChaos"]["spec"]["versions"]
+        await world.cluster.client.customresourcedefinitions.delete(meta.name(old))
+        await world.cluster.settle(2)
+        await world.cluster.client.customresourcedefinitions.create(old, field_manager="argosy-up")
+        await world.cluster.settle(1)
+        with pytest.raises(ApiError, match="argosy addons add chaos-mesh"):
+            await world.apply(obj)
     await install(world.cluster.client)
     await world.cluster.settle(1)
-    assert "AllInjected" in true_conditions(await world.apply(abort))
+    for obj in experiments.values():
+        assert "AllInjected" in true_conditions(await world.apply(obj))

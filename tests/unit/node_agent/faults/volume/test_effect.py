@@ -1,106 +1,28 @@
-"""Volume faults on real processes. A shell stands in for the shim, and its children for a container."""
+"""Volume faults on real processes."""
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import fcntl
 import os
 import signal
-import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
 from argosy.node_agent.faults.effect import Outcome
-from argosy.node_agent.faults.injection import Injection
-from argosy.node_agent.faults.volume import calls, processes, ptrace, worker
-from argosy.node_agent.faults.volume.effect import VolumeFaults
-from argosy.node_agent.faults.volume.rules import ALLOCATE, Container, Rule
-
-PROGRAM = """
-import errno, fcntl, mmap, os, sys, time
-fd = os.open("data/file", os.O_RDWR | os.O_CREAT | os.O_APPEND)
-directory = os.open("data", os.O_RDONLY)
-fcntl.lockf(fd, fcntl.LOCK_EX)
-os.write(fd, b"a")
-def attempt(line):
-    try:
-        return eval(line, globals())
-    except OSError as error:
-        return errno.errorcode[error.errno]
-for line in sys.stdin:
-    print(attempt(line), flush=True)
-"""
-WRITE = "os.write(fd, b'b')"
-EIO = {"errno": errno.EIO}
-
-
-class Pod:
-    """A process that evaluates expressions, with a volume in `data` and another mount in `data/nested`."""
-
-    def __init__(self, root: Path) -> None:
-        self.root = root
-        (root / "data/nested").mkdir(parents=True)
-        command = ["sh", "-c", '"$@"; exit', "sh", sys.executable, "-IS", "-c", PROGRAM]
-        pipe = subprocess.PIPE
-        self.shim = subprocess.Popen(command, cwd=root, stdin=pipe, stdout=pipe, text=True, start_new_session=True)
-        self.pid = int(self.run("os.getpid()"))
-        self.faults = self.new_effect()
-
-    def new_effect(self, name: str = "state") -> VolumeFaults:
-        container = Container("id", "main", {f"{self.root}/data": "/data", f"{self.root}/data/nested": "/nested"})
-        return VolumeFaults(real_host(), self.root / name, lambda shim, tid: None if tid == shim else container)
-
-    def apply(self, deadline_s: float | None = None, **rules: dict) -> dict[str, Outcome]:
-        built = {key: Rule("/data", **{"containers": ("main",), **rule}) for key, rule in rules.items()}
-        return self.faults.apply(
-            [Injection(key, {}, deadline_s, shim_pid=self.shim.pid, volume_rule=rule) for key, rule in built.items()]
-        )
-
-    def send(self, expression: str) -> None:
-        print(expression, file=self.shim.stdin, flush=True)
-
-    def receive(self) -> str:
-        return self.shim.stdout.readline().strip()
-
-    def run(self, expression: str) -> str:
-        self.send(expression)
-        return self.receive()
-
-    def start_delayed_write(self) -> None:
-        self.send(WRITE)
-        wait_until(lambda: Path(f"/proc/{self.pid}/syscall").read_text().split()[1:2] == ["0x3"])
-
-    @property
-    def tracer(self) -> int:
-        return int(processes.read_status(self.pid)["TracerPid"])
-
-    def signal_tracer(self, number: int) -> None:
-        pid = self.tracer
-        assert pid
-        os.kill(pid, number)
-
-
-def wait_until(condition: Callable[[], object]) -> None:
-    deadline_s = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline_s
-        time.sleep(0.005)
+from argosy.node_agent.faults.volume import calls, ptrace, worker
+from argosy.node_agent.faults.volume.rules import ALLOCATE
+from tests.unit.node_agent.faults.traced_pod import EIO, WRITE, Pod, running_pod, wait_until
 
 
 @pytest.fixture
 def pod(tmp_path: Path) -> Iterator[Pod]:
-    running = Pod(tmp_path)
-    with running.shim:
+    with running_pod(tmp_path) as running:
         yield running
-        running.apply()
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(running.shim.pid, signal.SIGKILL)
 
 
 def test_an_open_file_fails_and_keeps_its_lock_and_data(pod: Pod) -> None:
@@ -286,3 +208,23 @@ def test_a_synchronous_write_counts_as_fsync(pod: Pod) -> None:
         assert pod.run("os.read(synced, 1)") == "b'a'"
         assert pod.run(f"os.pwritev(fd, [b'x'], 0, os.RWF_{flag})") == "EIO"
     assert pod.run(WRITE) == "1"
+
+
+def test_each_fault_counts_the_calls_that_it_affects_across_workers(pod: Pod) -> None:
+    rules = {"all": EIO, "none": {**EIO, "path": "/data/*.aof"}, "slow": {"methods": frozenset({"fsync"})}}
+    pod.apply(**rules)
+    assert [pod.run(WRITE), pod.run("os.fsync(fd)")] == ["EIO", "EIO"]
+    pod.signal_tracer(signal.SIGKILL)
+    pod.apply(**rules)
+    assert pod.run(WRITE) == "EIO"
+    pod.apply()
+    assert pod.run(WRITE) == "1"
+    assert pod.hits(*rules) == [3, 0, 1]
+
+
+def test_calls_that_chance_spares_are_not_hits(pod: Pod) -> None:
+    pod.apply(a={**EIO, "percent": 50.0})
+    assert pod.hits("a") == [0]
+    failed = int(pod.run(f"[attempt({WRITE!r}) for _ in range(100)].count('EIO')"))
+    assert 0 < failed < 100
+    assert pod.hits("a") == [failed]

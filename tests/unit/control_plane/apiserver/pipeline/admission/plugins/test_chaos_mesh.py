@@ -88,16 +88,16 @@ def test_workflow_cannot_do_more_than_its_author(with_api) -> None:
 
 def test_unsupported_input_is_rejected_unless_the_crds_are_the_real_ones(with_api) -> None:
     async def body(api) -> None:
-        await install(api, "PodChaos", "TimeChaos")
+        await install(api, "PodChaos", "JVMChaos")
         admin = api.client()
-        error = await assert_rejected(resource(admin, "TimeChaos").create(chaos_object("TimeChaos", {})), 400)
-        assert "does not support TimeChaos; it supports PodChaos" in error.message
+        error = await assert_rejected(resource(admin, "JVMChaos").create(chaos_object("JVMChaos", {})), 400)
+        assert "does not support JVMChaos; it supports PodChaos" in error.message
         for spec in ({"remoteCluster": "other"}, {"selector": "web"}, {"selector": {"namespaces": [None]}}):
             broken = experiment("PodChaos", action="pod-kill", **spec)
             error = await assert_rejected(resource(admin, "PodChaos").create(broken), 422)
             assert f"spec.{next(iter(spec))}" in error.message
-        await admin.customresourcedefinitions.patch(mesh.crd_name("TimeChaos"), {"metadata": {"annotations": None}})
+        await admin.customresourcedefinitions.patch(mesh.crd_name("JVMChaos"), {"metadata": {"annotations": None}})
         await admin.customresourcedefinitions.list()
-        assert meta.name(await resource(admin, "TimeChaos").create(chaos_object("TimeChaos", {}))) == "x"
+        assert meta.name(await resource(admin, "JVMChaos").create(chaos_object("JVMChaos", {}))) == "x"
 
     with_api(body)
