@@ -74,13 +74,18 @@ def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgr
 
     `measured` is the gRPC channel whose calls count in the kubelet's metrics. The check uses `plain`, which does not.
     """
-    if not config.sandbox_check_file:
-        return CriRuntime(measured, cgroups.container_cgroup_settings())
-    settings = sandbox_check.SandboxCheckSettings(
-        config.sandbox_check_file, config.sandbox_image, config.cgroup_root or "/", config.fallback_runtime_handler
-    )
-    check = sandbox_check.SandboxCheck(CriRuntime(plain), settings)
-    return sandbox_check.CheckedRuntime(measured, cgroups.container_cgroup_settings(), check)
+    runtime = CriRuntime(measured, cgroups.container_cgroup_settings())
+    if config.sandbox_check_file:
+        settings = sandbox_check.SandboxCheckSettings(
+            config.sandbox_check_file,
+            config.sandbox_image,
+            config.cgroup_root or "/",
+            config.fallback_runtime_handler,
+        )
+        check = sandbox_check.SandboxCheck(CriRuntime(plain), settings)
+        runtime = sandbox_check.CheckedRuntime(measured, cgroups.container_cgroup_settings(), check)
+    runtime.timeout_s = config.runtime_request_timeout or runtime.timeout_s
+    return runtime
 
 
 def _dial_runtime(config: Config, host: Host, network: Http2Network) -> tuple[Channel, Tracer | None]:

@@ -102,9 +102,9 @@ class NodeAgent:
         self._node_informer = informers.nodes(name)
         self._service_informer = informers.services()
         self.recorder = EventRecorder(client, host, "kubelet", node=name)
-        self.objects = ReferencedObjects(client, informers.single_object, self._wake, self._labels, self._is_live)
+        self.objects = self._referenced_objects(informers)
         self.relister = Relister(
-            machine.runtime, host, config.runtime_relist_s, self._on_pod_relisted, machine.metrics
+            machine.runtime, host, config.relist_period_s, self._on_pod_relisted, machine.metrics
         )
         sources = StatusSources(
             machine.runtime,
@@ -213,6 +213,12 @@ class NodeAgent:
 
     # The pod workers' context
 
+    def _referenced_objects(self, informers: InformerFactory) -> ReferencedObjects:
+        at_once = not self.config.pod_sync_period_s
+        return ReferencedObjects(
+            self._client, informers.single_object, self._wake, self._labels, self._is_live, syncs_on_change=at_once
+        )
+
     def _pod_context(self) -> PodContext:
         machine, config, lookup = self.machine, self.config, self.objects.get
         records = PullRecords(
@@ -236,6 +242,8 @@ class NodeAgent:
             user_namespaces_handler=config.user_namespaces_handler,
             rootless_id_count=config.rootless_id_count,
             max_restart_delay_s=config.max_container_restart_period,
+            sync_period_s=config.pod_sync_period_s,
+            upstream_timing=config.upstream_timing,
             cpu_period_us=round(config.cpu_cfs_quota_period * 1e6),
         )
         return PodContext(
@@ -254,6 +262,7 @@ class NodeAgent:
                 records,
                 self.config.loopback_registry_hosts,
                 self._keyrings(),
+                config.parallel_image_pulls,
             ),
             probes=ProbeManager(
                 self._host,

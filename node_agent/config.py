@@ -18,11 +18,19 @@ DEFAULT_HARD_EVICTION_THRESHOLDS = (
 )
 """Upstream's default hard eviction thresholds (pkg/kubelet/apis/config/v1beta1, `defaults_linux.go`)."""
 USER_IDS_PER_POD = 1 << 16
+UPSTREAM_SYNC_FREQUENCY_S = 60.0
+DEFAULT_PARALLEL_PULLS = 4
 
 
 def _id_count(text: str) -> int:
     if not text.isdecimal() or not 0 < int(text) < 1 << 31 or int(text) % USER_IDS_PER_POD:
         raise ValueError(f"{text!r}: must be a positive multiple of {USER_IDS_PER_POD} below {1 << 31}")
+    return int(text)
+
+
+def _positive_int(text: str) -> int:
+    if not text.isdecimal() or not int(text):
+        raise ValueError(f"{text!r}: must be a positive whole number")
     return int(text)
 
 
@@ -180,7 +188,23 @@ class Config:
     resolv_conf: str = option("/etc/resolv.conf", "the node's resolver configuration, for dnsPolicy Default")
     node_status_update_s: float = option(10.0, "seconds between node status checks")
     node_status_report_s: float = option(300.0, "seconds between node status reports when nothing has changed")
-    node_lease_duration_s: int = option(40, "duration of the node's lease; it is renewed after a quarter of it")
+    node_lease_duration_s: int = option(
+        40, "duration of the node's lease; it is renewed after a quarter of it", read=_positive_int
+    )
+    upstream_timing: bool = option(False, "use upstream's delays where this kubelet is otherwise quicker")
+    sync_frequency: float = option(
+        0.0,
+        "interval of pod syncs, which update mounted ConfigMaps and Secrets; 0: update those at once",
+        read=parse_seconds,
+    )
+    runtime_request_timeout: float = option(120.0, "timeout of most calls to the runtime", read=parse_seconds)
+    volume_stats_agg_period: float = option(60.0, "how long the disk usage of volumes is cached", read=parse_seconds)
+    serialize_image_pulls: str = option(
+        "",
+        "true: pull one image at a time; false: no limit; empty: four at a time",
+        read=choice_parser("true", "false", ""),
+    )
+    max_parallel_image_pulls: int = option(0, "limit on parallel image pulls that are not serialized; 0: not set")
     runtime_relist_s: float = option(
         10.0, "seconds between full container relists while the runtime's event stream works"
     )
@@ -243,6 +267,27 @@ class Config:
     def node_ips(self) -> tuple[str, ...]:
         """The node's IP addresses, split from the comma-separated `node_ip` setting."""
         return tuple(part for part in self.node_ip.split(",") if part)
+
+    @property
+    def pod_sync_period_s(self) -> float:
+        """The interval of the pod syncs for which mounted ConfigMaps and Secrets wait, or 0 if they do not."""
+        return self.sync_frequency or (UPSTREAM_SYNC_FREQUENCY_S if self.upstream_timing else 0.0)
+
+    @property
+    def relist_period_s(self) -> float | None:
+        """The seconds between relists while the runtime's events arrive, or None to poll instead, as upstream."""
+        return None if self.upstream_timing else self.runtime_relist_s
+
+    @property
+    def parallel_image_pulls(self) -> int:
+        """The number of images that may be pulled at once."""
+        if self.serialize_image_pulls == "true":
+            return 1
+        if self.max_parallel_image_pulls > 0:
+            return self.max_parallel_image_pulls
+        if self.serialize_image_pulls == "false":
+            return max(1, self.max_pods)  # A pod pulls one image at a time.
+        return 1 if self.upstream_timing else DEFAULT_PARALLEL_PULLS
 
 
 def validate_gated_flags(config: Config) -> None:

@@ -19,6 +19,8 @@ IMPORT_ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abs
 SAFE_PATH_ENV: Final = {"PYTHONSAFEPATH": "1"}
 """The environment for `python -m argosy.…`, which keeps modules in the working directory from shadowing ours."""
 DEFAULT_CLUSTER_NAME: Final = "argosy"
+SKIP_DELETION_DELAY_ANNOTATION: Final = "argosy.dev/skip-deletion-delay"
+"""If "true", a deleted namespace is emptied at once. The pytest plugin sets it."""
 EXPLORE_SOCKET_ENV_VAR: Final = "ARGOSY_EXPLORE_SOCKET"
 """The environment variable that tells a test that it is the scenario of a run, and how to reach that run."""
 CLUSTER_NAME_ENV_VAR: Final = "ARGOSY_CLUSTER"

@@ -24,7 +24,7 @@ COMMAND_HEADINGS: Final = {
 }
 FLAG_HEADINGS: Final = {
     "Cluster options": "--name --config --skip-unsupported --manifests --demo --api-only --in-memory --kubeconfig "
-    "--kubernetes-version --feature-gates",
+    "--kubernetes-version --feature-gates --upstream-timing",
     "Join options": "--join --token",
     "Node options": "--nodes --node-name --node-cpus --node-memory --node-disk --node-label --node-taint "
     "--node-group --hollow-nodes --kubelet-config --cloud --metadata-url",

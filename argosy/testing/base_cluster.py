@@ -88,6 +88,7 @@ class BaseCluster(ABC):
         if deletion is None:
             self._run_kubectl("delete", *arguments)
             return
+        self._skip_namespace_delay(arguments)
         try:
             deleted = self.ask(lambda client: kubectl_delete.delete_objects(client, deletion))
         except ApiError as error:
@@ -99,6 +100,9 @@ class BaseCluster(ABC):
                 timeout_s=deletion.timeout_s or COMMAND_TIMEOUT_S,
                 what=message,
             )
+
+    def _skip_namespace_delay(self, arguments: Sequence[str]) -> None:  # noqa: B027  # optional
+        """Prepare for `kubectl delete` with these arguments. Only a cluster that runs in real time needs to."""
 
     def _still_exists(self, deleted: DeletedObject) -> bool:
         """Return whether the deleted object still exists. A new object with the same name does not count."""

@@ -7,6 +7,7 @@ take most of a test's time.
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import os
 import shutil
@@ -248,6 +249,8 @@ class Cluster(BaseCluster):
         """Run kubectl and return its exit code, stdout and stderr. A failure raises only with `check`."""
         used[self.name] = self
         words = _texts(arguments)
+        if words[:1] == ["delete"]:
+            self._skip_namespace_delay(words[1:])
         line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *words]
         return run(
             line, stdin=stdin, environment=FAST_GO_ENV, timeout_s=timeout_s, check=check, typed=["kubectl", *words]
@@ -408,6 +411,13 @@ class Cluster(BaseCluster):
         chaos = Chaos(self.name, lapses.append)
         chaos.api_faults, chaos.before_component_fault = api_faults, self.need_containers
         return chaos
+
+    def _skip_namespace_delay(self, arguments: Sequence[str]) -> None:
+        from argosy.testing import kubectl_delete
+
+        for name in kubectl_delete.awaited_namespaces(arguments):
+            with contextlib.suppress(ApiError):  # The deletion itself reports what is wrong.
+                self.ask(functools.partial(kubectl_delete.skip_deletion_delay, name=name))
 
     def _run_kubectl(self, *arguments: str, **options: Any) -> str:
         return self.kubectl(*arguments, **options)

@@ -116,6 +116,9 @@ class ExploredCluster(Cluster):
         """
         raise CommandFailed(f"`argosy {command}` cannot reach the private cluster of --argosy-explore")
 
+    def _skip_namespace_delay(self, arguments: Sequence[str]) -> None:
+        """Do nothing, because the explorer's cluster has no such delay."""
+
     def leave(self) -> None:
         """Stop the programs that the test spawned and close the API client, leaving the cluster running."""
         self._end_spawned()

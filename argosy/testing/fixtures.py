@@ -125,10 +125,11 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
             # Omit the flag for IPv4, so that a config file in `cluster_flags` can choose another family.
             family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
             version = ("--kubernetes-version", options.kubernetes_version) if options.kubernetes_version else ()
+            timing = ("--upstream-timing",) if options.upstream_timing else ()
             running = Cluster.start(
                 name,
                 kubectl=cluster_kubectl,
-                flags=(*family, *cluster_flags, *version),
+                flags=(*family, *cluster_flags, *version, *timing),
                 api_only=api_only,
                 node_disk=options.node_disk,
                 store_disk=options.store_disk,
@@ -177,6 +178,8 @@ def _cluster_exists(name: str, options: PluginOptions) -> bool:
     if config is not None and options.kubernetes_version not in ("", config.kubernetes_version):
         flag = f"--argosy-kubernetes-version={options.kubernetes_version}"
         pytest.fail(f"{flag}: cluster {name!r} runs Kubernetes {config.kubernetes_version}", pytrace=False)
+    if config is not None and options.upstream_timing and not config.upstream_timing:
+        pytest.fail(f"--argosy-upstream-timing: cluster {name!r} was created without it", pytrace=False)
     if config is not None and not config.api_only:
         if options.node_disk and not all(node.disk_bytes for node in config.nodes):
             pytest.fail(f"--argosy-node-disk: cluster {name!r} has nodes without their own disks", pytrace=False)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
+from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
 from argosy.objects import errors, meta
 from argosy.testing import kubectl_get
 from argosy.testing.kubectl_get import GetQuery, ResourceTarget
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 
 NOW_GRACE_PERIOD_S: Final = 1
 """The grace period of `--now`."""
+_NAMESPACE_TYPES: Final = ("ns", "namespace", "namespaces")
 _PROPAGATION: Final = {"background": "Background", "foreground": "Foreground", "orphan": "Orphan"}
 
 
@@ -76,6 +78,28 @@ def parse_delete_args(arguments: Sequence[str]) -> DeleteCommand | None:
     if query is None or not (every or query.labels or query.fields or all(each.name for each in query.targets)):
         return None
     return replace(deletion, query=query)
+
+
+def awaited_namespaces(arguments: Sequence[str]) -> list[str]:
+    """Return the namespaces that these arguments of `kubectl delete` name, if it only deletes and awaits those.
+
+    Such a command has no use for the delay before a namespace is emptied. Others, such as `delete -f`, depend on it.
+    """
+    try:
+        deletion = parse_delete_args(arguments)
+    except ValueError:
+        return []
+    if deletion is None or not deletion.should_wait:
+        return []
+    targets = deletion.query.targets
+    if not all(target.name and target.type.lower() in _NAMESPACE_TYPES for target in targets):
+        return []
+    return [target.name for target in targets]
+
+
+async def skip_deletion_delay(client: Client, name: str) -> None:
+    """Ask the namespace controller to empty this namespace as soon as it is deleted. Raises ApiError on failure."""
+    await client.namespaces.patch(name, {"metadata": {"annotations": {SKIP_DELETION_DELAY_ANNOTATION: "true"}}})
 
 
 async def delete_objects(client: Client, deletion: DeleteCommand) -> list[DeletedObject]:

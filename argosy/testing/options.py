@@ -35,7 +35,7 @@ _CHOICES: Final = {
 }
 """Each option's choices and help text. The first choice is the default."""
 DEFAULT_RESULTS_DIR: Final = "argosy-results"
-OPTION_ALIASES: Final = ("--keep-cluster", "--cluster-name", "--kubernetes-version")
+OPTION_ALIASES: Final = ("--keep-cluster", "--cluster-name", "--kubernetes-version", "--upstream-timing")
 """Short aliases that match the options of pytest-kind and `argosy up`."""
 
 
@@ -57,6 +57,7 @@ class PluginOptions:
     kubernetes_version: str = ""
     node_disk: str = ""
     store_disk: str = ""
+    upstream_timing: bool = False
 
 
 OPTIONS_STASH_KEY: Final = pytest.StashKey[PluginOptions]()
@@ -105,6 +106,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         text = f"Give each {owner} of `cluster` its own disk of this size, which `chaos.power_cut` needs."
         group.addoption(f"--argosy-{name}-disk", metavar="SIZE", help=text)
         parser.addini(f"argosy_{name}_disk", f"Default for --argosy-{name}-disk.")
+    group.addoption(
+        "--argosy-upstream-timing",
+        action="store_true",
+        help="Start `cluster` with all of upstream's delays, as `argosy up --upstream-timing` does. "
+        "Alias: --upstream-timing.",
+    )
+    parser.addini("argosy_upstream_timing", "Default for --argosy-upstream-timing.", type="bool", default=False)
     _add_explore_options(group)
 
 
@@ -169,6 +177,7 @@ def read_options(config: pytest.Config) -> PluginOptions:
         kubernetes_version=_kubernetes_version(config),
         node_disk=config.getoption("argosy_node_disk") or config.getini("argosy_node_disk"),
         store_disk=config.getoption("argosy_store_disk") or config.getini("argosy_store_disk"),
+        upstream_timing=config.getoption("argosy_upstream_timing") or config.getini("argosy_upstream_timing"),
     )
 
 

@@ -33,6 +33,8 @@ RELEASE_CHANGES: Final = {
     "MaxUnavailableDefaulting": ReleaseChange("0.5.0"),
     # Earlier releases ignored a node image's version and a file's gates, so these may not fit their clusters.
     "VersionFromFiles": ReleaseChange("0.5.0"),
+    # Earlier releases ignored a file's timing settings, such as syncFrequency.
+    "TimingFromFiles": ReleaseChange("0.6.0"),
     "RecordedRelease": ReleaseChange("0.6.0"),
 }
 

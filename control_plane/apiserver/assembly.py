@@ -115,8 +115,7 @@ def build_components(
     service_ips = ServiceIpPool(config.service_cidr, resources, host)
     allocator = ServiceAllocator(service_ips, config.node_port_range, host.rng)
     feeder.add_key_set(allocator.ports)
-    catalog = DefinitionCatalog.load(listed)
-    schemas = SchemaRegistry(catalog)
+    schemas = SchemaRegistry(catalog := DefinitionCatalog.load(listed))
     rbac = RbacAuthorizer(resources)
     authorization = AuthorizerChain(modes.build_authorizers(config.authorization_mode, resources, rbac))
     tokens, external_signer = _tokens(config, host, network, resources)
@@ -145,6 +144,7 @@ def build_components(
         admission=AdmissionChain(plugins, admitted),
         allocator=allocator,
         authorization=authorization,
+        upstream_timing=config.upstream_timing,
     )
     reviews, identity = AccessReviewHandler(authorization, rbac), IdentityReviewHandler(host, authentication)
     virtual = _virtual_kinds(context, reviews, identity, members)

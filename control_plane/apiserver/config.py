@@ -112,6 +112,7 @@ class Config:
         "", "directory of the logs that `kubectl logs` shows for the control plane's pods"
     )
     fault_injection: bool = option(False, "serve chaos.argosy.dev, whose objects inject faults, for tests")
+    upstream_timing: bool = option(False, "as upstream, delay the creation of objects whose CRD is new")
     event_ttl_s: float = option(3600.0, "seconds to keep Events")
     max_requests_inflight: int = option(
         400, "added to --max-mutating-requests-inflight to give the concurrency limit that priority levels share"

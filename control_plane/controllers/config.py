@@ -85,6 +85,11 @@ class Config:
     mirroring_concurrent_service_endpoint_syncs: int = option(5, "Endpoints mirrored to EndpointSlices concurrently")
     mirroring_max_endpoints_per_subset: int = option(1000, "maximum addresses mirrored per Endpoints subset")
     concurrent_namespace_syncs: int = option(10, "namespaces synced concurrently")
+    namespace_deletion_delay: float = option(5.0, "seconds before a deleted namespace is emptied")
+    upstream_timing: bool = option(False, "use upstream's delays where the controllers are otherwise quicker")
+    pvclaimbinder_sync_period: float = option(
+        0.0, "seconds between attempts to bind a pending PVC; 0: as soon as a PV or StorageClass appears"
+    )
     concurrent_serviceaccount_token_syncs: int = option(5, "token Secrets synced concurrently")
     concurrent_resource_quota_syncs: int = option(5, "ResourceQuotas synced concurrently")
     resource_quota_sync_period: float = option(300.0, "seconds between full recalculations of quota usage")

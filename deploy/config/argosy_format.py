@@ -108,6 +108,8 @@ CLUSTER_SCHEMA: Final = RecordType(
         Field("kubernetesVersion", StringType(check=versions.parse_version, example="version"),
             "Kubernetes version to emulate.", versions.DEFAULT_VERSION, "--kubernetes-version"),
         Field("featureGates", MapType(BooleanType()), "Feature gates of all components.", flag="--feature-gates"),
+        Field("upstreamTiming", BooleanType(), "Use [upstream's delays](differences.md#timing).", "false",
+            "--upstream-timing"),
         Field("nodes", ListType(NODE_SCHEMA), "", "3 nodes", "--nodes"),
         Field("nodeGroups", ListType(NODE_GROUP_SCHEMA), "Autoscaled node groups.", "", "--node-group"),
         Field("hollowNodes", NumberType(0, MAX_HOLLOW_NODES), "Simulated nodes.", "0", "--hollow-nodes"),
@@ -169,6 +171,7 @@ def read_settings(document: Document, name: str = "", *, skip: bool = False) -> 
     flags = {
         "kubernetes_version": data.get("kubernetesVersion"),
         "feature_gates": [f"{gate}={is_on}" for gate, is_on in data.get("featureGates", {}).items()] or None,
+        "upstream_timing": data.get("upstreamTiming"),
         "stores": data.get("stores"),
         "store_disk": data.get("storeDisk"),
         "apiservers": data.get("apiServers"),

@@ -68,6 +68,7 @@ class _ProxyAddress(NamedTuple):
     default_port: int
 
 
+_PROXY_PERIODS: Final = {"minSyncPeriod": "--min-sync-period-s", "syncPeriod": "--sync-period-s"}
 _PROXY_ADDRESSES: Final = {
     "metricsBindAddress": _ProxyAddress("--metrics-bind-address", 10249),
     "healthzBindAddress": _ProxyAddress("--healthz-bind-address", 10256),
@@ -279,6 +280,14 @@ class KubeadmPatchReader:
                 self._ipvs((*path, key), value)
             elif key in _PROXY_ADDRESSES:
                 self._proxy_address((*path, key), _PROXY_ADDRESSES[key], str(value))
+            elif key in ("iptables", "nftables") and isinstance(value, dict):
+                for name, item in value.items():
+                    if name in _PROXY_PERIODS:
+                        self._proxy_period((*path, key, name), _PROXY_PERIODS[name], item)
+                    elif key == "iptables":
+                        self._found.add_note((*path, key, name), NO_EFFECT_NOTE)
+                    else:
+                        self._report_unsupported((*path, key, name), item)
             elif key in ("conntrack", "bindAddress", "iptables", "metadata"):
                 self._found.add_note((*path, key), NO_EFFECT_NOTE)
             else:
@@ -297,6 +306,14 @@ class KubeadmPatchReader:
         except ValueError as error:
             self._found.add_error(path, str(error))
 
+    def _proxy_period(self, path: FieldPath, flag: str, value: object) -> None:
+        """Set one of kube-proxy's sync periods. Zero keeps the default."""
+        try:
+            if seconds := parse_nonnegative_go_duration(format_scalar(value or "0s")):
+                self._add("proxy", f"{flag}={seconds:g}")
+        except ValueError as error:
+            self._found.add_error(path, str(error))
+
     def _ipvs(self, path: FieldPath, body: Mapping[str, Any]) -> None:
         for key, value in body.items():
             if key == "scheduler" and (value or "rr") in ipvs.SCHEDULERS:
@@ -304,8 +321,8 @@ class KubeadmPatchReader:
             elif key == "strictARP":
                 if not value:
                     self._found.add_note((*path, key), "ARP is always strict, because load balancers need that")
-            elif key in ("syncPeriod", "minSyncPeriod"):
-                self._found.add_note((*path, key), NO_EFFECT_NOTE)
+            elif key in _PROXY_PERIODS:
+                self._proxy_period((*path, key), _PROXY_PERIODS[key], value)
             else:
                 self._report_unsupported((*path, key), value)
 

@@ -74,6 +74,9 @@ FLAG_BY_FIELD: Final = {
     "enableSystemLogQuery": "enable-system-log-query",
     "memorySwap": "swap-behavior",
     "tracing": "tracing-endpoint",
+    "serializeImagePulls": "serialize-image-pulls",
+    "maxParallelImagePulls": "max-parallel-image-pulls",
+    "nodeLeaseDurationSeconds": "node-lease-duration-s",
     "featureGates": "feature-gates",
 }
 """The supported fields and their flags, which have the same names upstream and in Argosy."""
@@ -95,14 +98,19 @@ _OWN_VALUES: Final[dict[str, object]] = {
     "protectKernelDefaults": False,
     "seccompDefault": False,
     "singleProcessOOMKill": False,
-    "nodeLeaseDurationSeconds": 40,
 }
 """The fields that cannot be changed, with the value that describes what Argosy's kubelet does."""
 _DURATION_FLAGS: Final = {
     "evictionPressureTransitionPeriod": "pressure-transition-s",
     "imageMinimumGCAge": "minimum-image-ttl-s",
+    "syncFrequency": "sync-frequency",
+    "nodeStatusUpdateFrequency": "node-status-update-s",
+    "nodeStatusReportFrequency": "node-status-report-s",
+    "runtimeRequestTimeout": "runtime-request-timeout",
+    "volumeStatsAggPeriod": "volume-stats-agg-period",
 }
 """The duration fields whose flags take seconds. Zero means the default."""
+_UNSET_DURATIONS: Final = (None, 0, "0", "0s")
 FLAGS_WITHOUT_FIELD: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
 """The supported flags that have no KubeletConfiguration field."""
 _RESERVED_MEMORY: Final = ListType(
@@ -122,16 +130,15 @@ _PRIORITY_PERIODS: Final = ListType(
     )
 )
 _TUNING_FIELDS: Final = """
-    syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
-    serializeImagePulls maxParallelImagePulls registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS
-    kubeAPIBurst nodeStatusUpdateFrequency nodeStatusReportFrequency
-    rotateCertificates serverTLSBootstrap verbosity logging streamingConnectionIdleTimeout runtimeRequestTimeout
-    cpuManagerReconcilePeriod volumeStatsAggPeriod readOnlyPort address
+    cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
+    registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS kubeAPIBurst
+    rotateCertificates serverTLSBootstrap verbosity logging streamingConnectionIdleTimeout
+    cpuManagerReconcilePeriod readOnlyPort address
 """
 _TUNING_FLAGS: Final = """
     authorization-mode anonymous-auth authentication-token-webhook cgroup-driver cgroup-root
     container-runtime-endpoint event-qps fail-swap-on kube-api-burst kube-api-qps kubelet-cgroups read-only-port
-    registry-burst registry-qps runtime-cgroups serialize-image-pulls vmodule cpu-manager-reconcile-period
+    registry-burst registry-qps runtime-cgroups vmodule cpu-manager-reconcile-period
 """
 
 
@@ -180,6 +187,12 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
     """
     for key, value in body.items():
         here = (*path, key)
+        if key == "nodeStatusUpdateFrequency" and body.get("nodeStatusReportFrequency") in _UNSET_DURATIONS:
+            # As upstream, it is then the report frequency too. Its own flag reports an invalid value.
+            with contextlib.suppress(ValueError):
+                _apply_duration(_DURATION_FLAGS["nodeStatusReportFrequency"], format_scalar(value or "0s"), node)
+        if key == "nodeLeaseDurationSeconds" and value == 0:
+            continue
         if key in _TUNING_FIELDS.split() or key == "metadata":
             report.add_note(here, NO_EFFECT_NOTE)
         elif key in _OWN_VALUES:
@@ -254,8 +267,9 @@ def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str,
         elif name == "container-log-max-size":
             node.flags.append(f"--container-log-max-bytes={_parse_log_size(value)}")
         elif name in _DURATION_FLAGS.values():
-            if value not in ("0", "0s"):
-                node.flags.append(f"--{name}={parse_nonnegative_go_duration(value):g}")
+            _apply_duration(name, value, node)
+        elif name == "node-status-update-frequency":
+            _apply_duration(_DURATION_FLAGS["nodeStatusUpdateFrequency"], value, node)
         elif name in (*FLAG_BY_FIELD.values(), *FLAGS_WITHOUT_FIELD):
             node.flags.append(f"--{name}={value}")
         elif name in _TUNING_FLAGS.split():
@@ -264,6 +278,12 @@ def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str,
             report.add_unsupported(path, f"Argosy's kubelet has no flag --{name}")
     except ValueError as error:
         report.add_error(path, str(error))
+
+
+def _apply_duration(flag: str, text: str, node: NodePatch) -> None:
+    """Add a flag in seconds, unless the duration is zero. Raises ValueError if it is not a duration."""
+    if seconds := parse_nonnegative_go_duration(text):
+        node.flags.append(f"--{flag}={seconds:g}")
 
 
 def _parse_log_size(text: str) -> int:

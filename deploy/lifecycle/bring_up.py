@@ -246,7 +246,8 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
     topology = build_topology(layout, config)
     wanted = build_dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
     if topology.dns is not None:
-        wanted.append(("", "v1", "configmaps", config_maps.default_config_map(config.cluster_domain)))
+        corefile = config_maps.default_config_map(config.cluster_domain, upstream_ttl=config.upstream_timing)
+        wanted.append(("", "v1", "configmaps", corefile))
     ca_pem = await asyncio.to_thread(Path(f"{layout.pki_dir}/ca.crt").read_text, "ascii")
     if config.metrics:
         wanted += addon_objects.build_metrics_objects([item.ip for item in topology.control_planes])

@@ -259,6 +259,8 @@ class ClusterConfig:
     """The lifetime of the certificates issued here, which tests shorten. The CAs last longer."""
     flags: dict[str, list[str]] = field(default_factory=dict)
     """Further flags by process kind (`apiserver`, `controllers`, …) or by one process's name (`etcd-1`)."""
+    upstream_timing: bool = False
+    """Whether the components also wait where Argosy is by default only quicker than Kubernetes."""
     kubernetes_version: str = versions.DEFAULT_VERSION
     feature_gates: tuple[str, ...] = ()
     """The gates that differ from the defaults of that version and of `created_by`, as sorted NAME=BOOL."""
@@ -284,6 +286,11 @@ class ClusterConfig:
             *(("--feature-gates", ",".join(self.feature_gates)) if self.feature_gates else ()),
             *(("--created-by", self.created_by) if self.created_by != versions.RELEASE else ()),
         )
+
+    @property
+    def timing_flags(self) -> tuple[str, ...]:
+        """The flags that pass `upstream_timing` to the API server, the controllers and the kubelets."""
+        return ("--upstream-timing",) if self.upstream_timing else ()
 
     @property
     def pod_cidrs(self) -> tuple[str, ...]:
@@ -455,6 +462,7 @@ def encode_config(config: ClusterConfig) -> bytes:
         ("load_balancer", True),
         ("endpoint", None),
         ("store_peers", ()),
+        ("upstream_timing", False),
     ):
         if written[name] == usual:
             del written[name]  # omitting defaults lets older releases read the file

@@ -220,6 +220,7 @@ def _api_server(
             "argosy.control_plane.apiserver",
             *store,
             *config.feature_flags,
+            *config.timing_flags,
             *("--listen-grpc", ",".join(grpc), *several),
             # An idle API-only cluster should write next to nothing.
             *("--identity-lease-renew-s", "900" if config.api_only else "10"),
@@ -279,6 +280,7 @@ def _controllers(
             *_serving_flags(layout, item, CONTROLLERS_PORT),
             *(("--load-balancer-pool", pools) if config.is_on_lan else ()),
             *(() if config.load_balancer else ("--no-load-balancer",)),
+            *config.timing_flags,
             *_client(layout, config, topology, item, name, "controllers"),
         ),
         namespace=item.namespace,
@@ -411,6 +413,7 @@ def _hollow_nodes(layout: Layout, config: ClusterConfig, topology: Topology) -> 
         *(("--taints", f"{HOLLOW_LABEL}:NoSchedule") if config.nodes or config.node_groups else ()),
         *("--listen-port", str(port), "--server-certificate", f"{layout.pki_dir}/hollow-server.crt"),
         *("--server-key", f"{layout.pki_dir}/hollow-server.key"),
+        *config.timing_flags,
         *_client(layout, config, topology, first, name, "hollow"),
     ]
     return ProcessSpec(

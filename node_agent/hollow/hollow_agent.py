@@ -42,7 +42,7 @@ class HollowVolumes:
     async def run(self) -> None:
         """Do nothing, since a hollow node has no CSI drivers to manage."""
 
-    async def refresh_usage(self) -> None:
+    async def refresh_usage(self, max_age_s: float) -> None:
         """Do nothing, since a hollow node has no CSI drivers to ask for volume usage."""
 
     async def release_csi_volumes(self, pod_uid: str, warn: WarningRecorder) -> None:

@@ -78,6 +78,7 @@ class Config:
     server_key: str = option("", "PEM file of the key for --server-certificate", needs=("server_certificate",))
     job_s: float = option(1.0, "simulated run time of containers that run to completion, in seconds")
     skip_probe_delays: bool = option(False, "containers start and become ready at their first probe, without delay")
+    upstream_timing: bool = option(False, "use upstream's delays where the kubelet is otherwise quicker")
     log_level: str = option("warning", "debug, info, warning or error")
     log_file: str = option("", "log to this file instead of stderr")
 
@@ -103,6 +104,7 @@ class HollowNode:
             max_pods=config.max_pods,
             node_labels=config.labels,
             register_with_taints=config.taints,
+            upstream_timing=config.upstream_timing,
         )
         self._node = shared.nodes(self.name)
         self._node.add_handler(

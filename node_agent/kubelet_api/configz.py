@@ -62,6 +62,7 @@ def build_configz(config: Config) -> JsonObject:
             "containerRuntimeEndpoint": config.runtime_endpoint,
             "containerLogMaxSize": str(config.container_log_max_bytes),
             "containerLogMaxFiles": config.container_log_max_files,
+            **_timing(config),
             "nodeStatusUpdateFrequency": format_go_duration(config.node_status_update_s),
             "nodeStatusReportFrequency": format_go_duration(config.node_status_report_s),
             "nodeLeaseDurationSeconds": config.node_lease_duration_s,
@@ -82,6 +83,16 @@ def build_configz(config: Config) -> JsonObject:
             "enableSystemLogQuery": config.enable_system_log_query,
             **({"tracing": tracing} if config.tracing_endpoint else {}),
         }
+    }
+
+
+def _timing(config: Config) -> JsonObject:
+    return {
+        **({"syncFrequency": format_go_duration(period_s)} if (period_s := config.pod_sync_period_s) else {}),
+        "runtimeRequestTimeout": format_go_duration(config.runtime_request_timeout),
+        "volumeStatsAggPeriod": format_go_duration(config.volume_stats_agg_period),
+        "serializeImagePulls": config.parallel_image_pulls == 1,
+        "maxParallelImagePulls": config.parallel_image_pulls,
     }
 
 

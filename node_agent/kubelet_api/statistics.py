@@ -40,7 +40,7 @@ MIN_RATE_WINDOW_S: Final = 1.0
 BASELINE_REFRESH_S: Final = 10.0
 MAX_BASELINE_AGE_S: Final = 120.0
 DISK_USAGE_CACHE_TTL_S: Final = 60.0
-"""How long the disk usage of containers and emptyDirs is cached, as measuring is slow (`volumeStatsAggPeriod`)."""
+"""How long the disk usage of containers is cached, as measuring is slow."""
 
 
 @dataclass(frozen=True)
@@ -129,7 +129,7 @@ class StatsProvider:
             files = {"client": config.certificate, "server": config.server_certificate}
             return list(metrics.certificate_metrics(files, self._clock.now(), self._own.renew_errors))
 
-        await self._context.volumes.refresh_usage()
+        await self._context.volumes.refresh_usage(self._config.volume_stats_agg_period)
         slowly = [*metrics.volume_metrics(pods, self._context.volumes), *await asyncio.to_thread(slow)]
         quickly = [
             *metrics.running_pod_metrics(config.node_name, self._own.relister),
@@ -181,11 +181,12 @@ class StatsProvider:
             stats = await context.runtime.container_stats()
             self._layers = now, {item.id: item.writable_bytes for item in stats}
         layers = self._layers[1]
-        self._held = {uid: item for uid, item in self._held.items() if now - item[0] < DISK_USAGE_CACHE_TTL_S}
+        period_s = self._config.volume_stats_agg_period
+        self._held = {uid: item for uid, item in self._held.items() if now - item[0] < period_s}
         for worker in workers:
             if worker.uid not in self._held:
                 self._held[worker.uid] = now, await context.volumes.usage_bytes(worker.pod)
-        await context.volumes.refresh_usage()
+        await context.volumes.refresh_usage(self._config.volume_stats_agg_period)
         images = await self._machine.image_bytes()
 
         def slow() -> StorageStats:

@@ -98,9 +98,9 @@ class PodVolumeManager(Protocol):
     def locations(self, pod: JsonObject) -> Sequence[VolumeLocation]:
         """Return the location of each volume that the pod's containers use."""
 
-    async def refresh_usage(self) -> None:
+    async def refresh_usage(self, max_age_s: float) -> None:
         """Refresh the usage that `locations` reports, skipping drivers and filesystems that do not respond
-        quickly.
+        quickly. A driver is asked only if its figures are older than `max_age_s`.
         """
 
     def mount_image(self, pod: JsonObject, name: str, files: FilesystemMount) -> None:

@@ -81,13 +81,17 @@ class ReferencedObjects:
         on_change: Callable[[str], None],
         labels: Callable[[], Mapping[str, str]],
         is_unfinished: Callable[[str], bool],
+        *,
+        syncs_on_change: bool = True,
     ) -> None:
         """Create the cache. `informer_factory` builds the informer for one object from its plural, namespace and
         name.
 
         `on_change` is called with the UID of each pod that uses a changed object. `labels` returns the node's labels.
-        `is_unfinished` returns whether the pod with a UID may still run containers.
+        `is_unfinished` returns whether the pod with a UID may still run containers. Without `syncs_on_change`, only
+        PVCs are reported, and ConfigMaps and Secrets wait for the pod's next sync, as upstream.
         """
+        self._syncs_on_change = syncs_on_change
         self._is_unfinished = is_unfinished
         self._labels = labels
         self._client = client
@@ -208,7 +212,8 @@ class ReferencedObjects:
             for uid in list(watched.users):
                 self._changed(uid)
 
-        informer.add_handler(added=tell, updated=lambda _old, new: tell(new), deleted=tell)
+        if self._syncs_on_change or kind == PVC_RESOURCE:
+            informer.add_handler(added=tell, updated=lambda _old, new: tell(new), deleted=tell)
         return watched
 
     def _drop_unused_immutable(self, key: ObjectKey) -> None:

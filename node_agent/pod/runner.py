@@ -42,6 +42,11 @@ IDLE_RESYNC_S = 60.0
 RETRY_MIN_S = 0.5
 RETRY_MAX_S = 10.0
 VOLUME_RETRIES_BEFORE_EVENT = 4
+UPSTREAM_VOLUME_RETRY_MAX_S = 122.0
+UPSTREAM_SYNC_BACKOFF_S = 10.0
+"""How long upstream waits after a sync that could not start a sandbox or a container."""
+UPSTREAM_JITTER = 0.5
+"""The largest fraction by which upstream lengthens the wait for a pod's next sync."""
 
 
 class PodRunner:
@@ -129,8 +134,19 @@ class PodRunner:
             and (_has_actions(again) or local.resizer.is_applied(local.reporter.pod, pod_state))
         ):
             return 0.0
-        delays = [IDLE_RESYNC_S, context.volumes.next_refresh_s(pod), retry_s, resize_s]
+        period_s = context.settings.sync_period_s
+        resync_s = self._jittered_s(period_s) if period_s else IDLE_RESYNC_S
+        delays = [resync_s, context.volumes.next_refresh_s(pod), retry_s, resize_s]
         return min(delay for delay in delays if delay is not None)
+
+    def _jittered_s(self, delay_s: float) -> float:
+        return delay_s * (1 + UPSTREAM_JITTER * self._context.host.rng.random())
+
+    def _retry_s(self, own_s: float) -> float:
+        """Return the delay after a failed start, which is `own_s` unless upstream's timing makes it longer."""
+        if not self._context.settings.upstream_timing:
+            return own_s
+        return max(own_s, self._jittered_s(UPSTREAM_SYNC_BACKOFF_S))
 
     async def _reject(self, pod_state: PodState, error: VolumeError) -> float:
         self._local.warn(error.rejection, error.message)
@@ -159,7 +175,8 @@ class PodRunner:
         self._local.status.update(pod_state)
         if error.final:
             return backoff.MAX_DELAY_S
-        return min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._volume_failures - 1, 8))
+        max_s = UPSTREAM_VOLUME_RETRY_MAX_S if self._context.settings.upstream_timing else RETRY_MAX_S
+        return min(max_s, RETRY_MIN_S * 2.0 ** min(self._volume_failures - 1, 8))
 
     def _report_volume_error(self, error: VolumeError) -> str:
         """Record a warning event on the pod for a volume that could not be set up, and return the event's message.
@@ -211,7 +228,7 @@ class PodRunner:
         if todo.create_sandbox:
             if not await self._create_sandbox(config):
                 self._sandbox_failures += 1
-                return min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._sandbox_failures, 8))
+                return self._retry_s(min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._sandbox_failures, 8)))
             self._sandbox_failures = 0
             self._sandbox_at = self._context.host.clock.now()
             if todo.sandbox_attempt:
@@ -334,7 +351,7 @@ class PodRunner:
         except StartError as error:
             local.status.waiting[name] = WaitingState(error.reason, error.message)
             log.info("container is waiting", pod=meta.key(local.pod), container=name, reason=error.reason)
-            return error.retry_s
+            return self._retry_s(error.retry_s)
         self._started[name] = now
         local.status.waiting.pop(name, None)
         log.info("container started", pod=meta.key(local.pod), container=name, id=container_id[:12])

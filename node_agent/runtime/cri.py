@@ -39,7 +39,6 @@ IMAGE_SERVICE = "/runtime.v1.ImageService/"
 EVENTS_METHOD = "/containerd.services.events.v1.Events/Subscribe"
 CALL_TIMEOUT_S = 120.0
 """Upstream's --runtime-request-timeout."""
-SANDBOX_TIMEOUT_S = 2 * CALL_TIMEOUT_S
 READ_TIMEOUT_S = 15.0
 STATS_TIMEOUT_S = 5.0
 STOP_ATTEMPTS = 5
@@ -68,6 +67,8 @@ class CriRuntime:
 
     def __init__(self, channel: Channel, cgroup_settings: Mapping[str, str] | None = None) -> None:
         """Create the client. `cgroup_settings` are cgroup v2 {file: content} settings for every container."""
+        self.timeout_s = CALL_TIMEOUT_S
+        """The timeout of the calls that change something, except image pulls."""
         self._channel = channel
         self._group_files = cgroup_settings or {}
 
@@ -131,7 +132,7 @@ class CriRuntime:
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
         """Create and start a pod sandbox, and return its ID."""
         request = pb.RunPodSandboxRequest(config=sandbox_config_to_proto(config), runtime_handler=config.handler)
-        got = await self.call("RunPodSandbox", request, pb.RunPodSandboxResponse, timeout_s=SANDBOX_TIMEOUT_S)
+        got = await self.call("RunPodSandbox", request, pb.RunPodSandboxResponse, timeout_s=2 * self.timeout_s)
         await asyncio.to_thread(pod_link.set_pod_interface_options, got.pod_sandbox_id)
         return got.pod_sandbox_id
 
@@ -140,18 +141,18 @@ class CriRuntime:
         """Stop the sandbox. If corrupt cached CNI results make that fail, delete them and try again."""
         request = pb.StopPodSandboxRequest(pod_sandbox_id=sandbox_id)
         try:
-            await self._call_with_retries("StopPodSandbox", request, pb.StopPodSandboxResponse, CALL_TIMEOUT_S)
+            await self._call_with_retries("StopPodSandbox", request, pb.StopPodSandboxResponse, self.timeout_s)
         except rt.RuntimeFailure as failure:
             if cni_results.CACHE_ERROR_TEXT not in failure.message or not cni_results.remove_corrupt_results(
                 sandbox_id
             ):
                 raise
-            await self._call_with_retries("StopPodSandbox", request, pb.StopPodSandboxResponse, CALL_TIMEOUT_S)
+            await self._call_with_retries("StopPodSandbox", request, pb.StopPodSandboxResponse, self.timeout_s)
 
     @finish_despite_cancel
     async def remove_sandbox(self, sandbox_id: str) -> None:
         request = pb.RemovePodSandboxRequest(pod_sandbox_id=sandbox_id)
-        await self._call_with_retries("RemovePodSandbox", request, pb.RemovePodSandboxResponse, CALL_TIMEOUT_S)
+        await self._call_with_retries("RemovePodSandbox", request, pb.RemovePodSandboxResponse, self.timeout_s)
 
     async def list_containers(self, pod_uid: str = "") -> list[rt.Container]:
         """Return the containers of the pod with this UID, or of all pods if it is empty."""
@@ -178,14 +179,14 @@ class CriRuntime:
             config=container_config_to_proto(await runc_rules.enforce(config), self._group_files),
             sandbox_config=sandbox_config_to_proto(sandbox),
         )
-        got = await self.call("CreateContainer", request, pb.CreateContainerResponse, timeout_s=CALL_TIMEOUT_S)
+        got = await self.call("CreateContainer", request, pb.CreateContainerResponse, timeout_s=self.timeout_s)
         return got.container_id
 
     @finish_despite_cancel
     async def start_container(self, container_id: str) -> None:
         request = pb.StartContainerRequest(container_id=container_id)
         try:
-            await self.call("StartContainer", request, pb.StartContainerResponse, timeout_s=CALL_TIMEOUT_S)
+            await self.call("StartContainer", request, pb.StartContainerResponse, timeout_s=self.timeout_s)
         except rt.RuntimeFailure as failure:
             if runc_rules.IMPOSSIBLE_COMMAND not in failure.message:
                 raise
@@ -197,18 +198,18 @@ class CriRuntime:
         """Change a container's cgroup resource settings in place."""
         request = pb.UpdateContainerResourcesRequest(container_id=container_id, linux=resources_to_proto(resources))
         response_type = pb.UpdateContainerResourcesResponse
-        await self.call("UpdateContainerResources", request, response_type, timeout_s=CALL_TIMEOUT_S)
+        await self.call("UpdateContainerResources", request, response_type, timeout_s=self.timeout_s)
 
     @continue_in_background
     async def stop_container(self, container_id: str, timeout_s: int) -> None:
         """Stop the container, giving it `timeout_s` seconds to exit before it is killed."""
         request = pb.StopContainerRequest(container_id=container_id, timeout=timeout_s)
-        await self._call_with_retries("StopContainer", request, pb.StopContainerResponse, timeout_s + CALL_TIMEOUT_S)
+        await self._call_with_retries("StopContainer", request, pb.StopContainerResponse, timeout_s + self.timeout_s)
 
     @finish_despite_cancel
     async def remove_container(self, container_id: str) -> None:
         request = pb.RemoveContainerRequest(container_id=container_id)
-        await self._call_with_retries("RemoveContainer", request, pb.RemoveContainerResponse, CALL_TIMEOUT_S)
+        await self._call_with_retries("RemoveContainer", request, pb.RemoveContainerResponse, self.timeout_s)
 
     @finish_despite_cancel
     async def reopen_log(self, container_id: str) -> None:
@@ -291,7 +292,7 @@ class CriRuntime:
     async def remove_image(self, image_id: str) -> None:
         request = pb.RemoveImageRequest(image=pb.ImageSpec(image=image_id))
         await self.call(
-            "RemoveImage", request, pb.RemoveImageResponse, timeout_s=CALL_TIMEOUT_S, service=IMAGE_SERVICE
+            "RemoveImage", request, pb.RemoveImageResponse, timeout_s=self.timeout_s, service=IMAGE_SERVICE
         )
 
     @finish_despite_cancel

@@ -66,11 +66,14 @@ class Relister:
         self,
         runtime: Runtime,
         host: Host,
-        period_s: float,
+        period_s: float | None,
         on_change: Callable[[str], None],
         metrics: KubeletMetrics | None = None,
     ) -> None:
-        """Create the relister. `on_change` is called with the UID of each pod whose state changed."""
+        """Create the relister. `on_change` is called with the UID of each pod whose state changed.
+
+        If `period_s` is None, the runtime's events are not used, and it is polled every second.
+        """
         self._metrics = metrics or KubeletMetrics()
         self._begun_s: float | None = None
         """When the last list was begun, on the monotonic clock."""
@@ -162,7 +165,7 @@ class Relister:
             self._changed(uid)
 
     async def _listen(self) -> None:
-        while True:
+        while self._period_s is not None:
             try:
                 self._flowing = True
                 async for id_ in self._runtime.events():

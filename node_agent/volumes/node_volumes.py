@@ -181,11 +181,11 @@ class NodeVolumes:
     def _of_driver(self, pod_uid: str, name: str) -> VolumeLocation | None:
         return self._manager.location(pod_uid, name) if self._manager is not None else None
 
-    async def refresh_usage(self) -> None:
+    async def refresh_usage(self, max_age_s: float) -> None:
         """Measure the space used on CSI volumes and on volumes that have their own filesystem, for later calls to
         `locations`.
         """
-        by_drivers = [self._manager.refresh_usage()] if self._manager is not None else []
+        by_drivers = [self._manager.refresh_usage(max_age_s)] if self._manager is not None else []
         await asyncio.gather(*by_drivers, *(each.measure() for each in self._file_systems))
 
     def _measurable(self, *, of_servers: bool) -> list[str]:

@@ -25,6 +25,7 @@ PERIODS = {
         "node_startup_grace_period": 60,
         "node_eviction_rate": 0.1,
         "secondary_node_eviction_rate": 0.01,
+        "namespace_deletion_delay": 5,
         "pod_gc_period": 20,
         "pod_gc_quarantine": 40,
         "job_pod_failure_backoff": 10,

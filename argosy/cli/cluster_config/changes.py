@@ -15,6 +15,7 @@ from argosy.cli.cluster_config import (
     scheduler_file,
     version_flags,
 )
+from argosy.cli.cluster_config.ignored_settings import without_ignored
 from argosy.versions import releases
 
 if TYPE_CHECKING:
@@ -47,7 +48,8 @@ def apply_to_existing(
             f"{recreate_cluster_hint(existing.name)}"
         )
     for key, value in cidrs.normalize_cidrs(file_settings.cluster_fields).items():
-        if value != getattr(existing, key) and not (key == "kubelet" and options.kubelet_config):
+        requested = without_ignored(existing, existing.kubelet, value) if key == "kubelet" else value
+        if requested != getattr(existing, key) and not (key == "kubelet" and options.kubelet_config):
             current = f"{key.replace('_', ' ')} cannot change from {getattr(existing, key)}"
             raise ValueError(f"{_config_file_name(file_settings)}: {current}; {recreate_cluster_hint(existing.name)}")
     result = _with_etcd(existing, layout, options)
@@ -147,6 +149,7 @@ def _check_immutable_flags(existing: ClusterConfig, options: UpOptions) -> None:
         existing,
         ("--proxy-mode", bool(options.proxy_mode), options.proxy_mode == existing.proxy_mode),
         cidrs.compare_ip_family(existing, options.ip_family),
+        ("--upstream-timing", options.upstream_timing, existing.upstream_timing),
         ("--cni", bool(options.cni), options.cni == existing.cni),
         ("--segments", options.segments is not None, options.segments == existing.segments),
         ("--uplink", options.uplink is not None, options.uplink == existing.uplink),
@@ -154,7 +157,8 @@ def _check_immutable_flags(existing: ClusterConfig, options: UpOptions) -> None:
         (
             "--kubelet-config",
             bool(options.kubelet_config),
-            kubelet_file.read_kubelet_flags(options.kubelet_config) == existing.kubelet,
+            without_ignored(existing, existing.kubelet, kubelet_file.read_kubelet_flags(options.kubelet_config))
+            == existing.kubelet,
         ),
         ("--node-cpus", options.node_cpus != 0, any(node.cpus == cpus for node in nodes)),
         ("--node-memory", bool(options.node_memory), any(node.memory_bytes == memory_bytes for node in nodes)),
@@ -177,7 +181,9 @@ def has_flags(config: ClusterConfig, flags: dict[str, list[str]]) -> bool:
                 how = f"run `argosy addons add {addon.name}{cluster_name_flag(config.name)}` to add it"
                 raise ValueError(f"cluster {config.name!r} already exists without --flag {process}:{flag}; {how}")
     current, requested = addon_list.non_addon_flags(config.flags), addon_list.non_addon_flags(flags)
-    return all(current.get(process, [])[-len(given) :] == given for process, given in requested.items())
+    if "proxy" in requested:
+        requested["proxy"] = list(without_ignored(config, current.get("proxy", ()), requested["proxy"]))
+    return all(current.get(process, [])[-len(given) :] == given for process, given in requested.items() if given)
 
 
 def _check_disks(existing: ClusterConfig, options: UpOptions) -> None:
@@ -210,7 +216,8 @@ def _with_nodes(config: ClusterConfig, options: UpOptions, file_settings: FileSe
         if found is None:
             how = f"run `argosy node add {node.name}{cluster_name_flag(config.name)}` to create it"
             raise ValueError(f"cluster {config.name!r} has no node {node.name!r}: {how}")
-        for what, is_same in _compare_node_settings(found, node, options, len(current)).items():
+        requested = replace(node, kubelet_flags=without_ignored(config, found.flags, node.kubelet_flags))
+        for what, is_same in _compare_node_settings(found, requested, options, len(current)).items():
             if not is_same:
                 hint = (
                     "use `kubectl taint` to change them" if what == "taints" else recreate_cluster_hint(config.name)

@@ -49,6 +49,7 @@ def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, upl
             options.local_registry, options.local_registry_port
         ),
         uplink=uplink,
+        upstream_timing=options.upstream_timing,
         etcd_servers=external,
         etcd_identity=bool(options.etcd_certificate),
         port_mappings=published_ports.resolve_port_mappings(options.publish or ()),

@@ -27,6 +27,7 @@ API_ONLY_FLAGS: Final = {
     "ip_family",
     "kubernetes_version",
     "feature_gates",
+    "upstream_timing",
     "port",
     "flag",
     "audit_policy",
@@ -108,6 +109,7 @@ def _check_same(existing: ClusterConfig, options: UpOptions, cidrs: Mapping[str,
     flag_values.reject_conflicting_flags(
         existing,
         ("--in-memory", options.in_memory, existing.in_memory),
+        ("--upstream-timing", options.upstream_timing, existing.upstream_timing),
         ("--hollow-nodes", options.hollow_nodes is not None, options.hollow_nodes == existing.hollow_nodes),
         address_ranges.compare_ip_family(existing, options.ip_family),
         *(
@@ -165,6 +167,7 @@ def _new_config(options: UpOptions, cidrs: Mapping[str, Any]) -> ClusterConfig:
         in_memory=options.in_memory,
         hollow_nodes=hollow_nodes,
         address=LOOPBACK,
+        upstream_timing=options.upstream_timing,
         flags=process_flags.parse_process_flags(options.flag or []),
     )
     config = version_flags.apply_to_new(config, options.kubernetes_version, options.feature_gates)

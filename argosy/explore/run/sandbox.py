@@ -196,7 +196,11 @@ def _encode(key_pair: pki.KeyPair) -> dict[str, str]:
 def _build_config(port: int, nodes: int, disabled_controllers: Sequence[str] = ()) -> ClusterConfig:
     controllers = ",".join(["*", *(f"-{name}" for name in disabled_controllers)])
     flags = {
-        "controllers": ["--no-leader-elect", *[f"--controllers={controllers}"] * bool(disabled_controllers)],
+        "controllers": [
+            "--no-leader-elect",
+            "--namespace-deletion-delay=0",  # A run would take the silence for a steady state.
+            *[f"--controllers={controllers}"] * bool(disabled_controllers),
+        ],
         "scheduler": ["--no-leader-elect"],
         "hollow": ["--job-s", "0.3", "--skip-probe-delays"],
     }

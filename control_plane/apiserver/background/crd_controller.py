@@ -38,7 +38,7 @@ from argosy.kinds.extensions.custom_resource_definition import (
 )
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
+from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 INITIAL_RETRY_DELAY_S: Final = 0.2
@@ -227,6 +227,7 @@ class CrdController:
             storage.kind.kind, nodes, storage.kind.api_version, self._conversions.converter_for(crd)
         )
         codec.terminating = meta.is_deleting(crd)
+        codec.created_s = parse_rfc3339(meta.metadata(crd)["creationTimestamp"])
         cache = ResourceCache(etcd_key_prefix(storage.kind), {}, codec.decode)
         await self._context.feeder.add_and_load_cache(cache)
         # There is no await from here on, so requests see either the old resource or the new one.

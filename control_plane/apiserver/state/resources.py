@@ -35,6 +35,8 @@ class CustomResourceConverter(Protocol):
 
     terminating: bool
     """True while the CRD is being deleted, when no new objects can be created."""
+    created_s: float
+    """When the CRD was created, in Unix seconds."""
 
     async def preconvert_entries(self, entries: Iterable[CacheEntry], api_version: str) -> None:
         """Convert the entries to `api_version` in advance and cache the results, so that serving them needs no

@@ -114,7 +114,8 @@ class GarbageCollector(Controller):
         return (self._discovery_loop,)
 
     def _api_changed(self, _definition: JsonObject) -> None:
-        self._changed.set()
+        if not self.config.upstream_timing:
+            self._changed.set()
 
     async def _discovery_loop(self) -> None:
         """Run API discovery periodically, so that the garbage collector watches every resource that is served.

@@ -1,6 +1,7 @@
 """The namespace controller, which deletes everything in a terminating namespace and then finalizes it.
 
-Pods are deleted first, and the namespace's conditions report what remains. Upstream:
+It begins after a delay, during which `kubectl delete -f` can still find the other objects of a manifest that starts
+with its Namespace. Pods are deleted first, and the namespace's conditions report what remains. Upstream:
 `pkg/controller/namespace/deletion/namespaced_resources_deleter.go`, KEP-5080 (ordered deletion).
 """
 
@@ -12,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy import logs
+from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
 from argosy.client import Resource
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.discovery import ApiResource, discover
@@ -35,7 +37,7 @@ class RemainingContent:
     """The objects, finalizers and errors that remain after one attempt to empty a terminating namespace."""
 
     waited_s: float = 0.0
-    """The seconds since the namespace's deletionTimestamp."""
+    """The seconds since the emptying began, from which the backoff for finalizers is computed."""
     object_counts: dict[str, int] = field(default_factory=dict)
     """The number of remaining objects by `resource.group`, as shown in the condition's message."""
     finalizer_counts: dict[str, int] = field(default_factory=dict)
@@ -57,8 +59,13 @@ class NamespaceController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._namespaces = self.informer(NAMESPACES)
-        self._namespaces.add_handler(added=self._changed, updated=lambda _old, new: self._changed(new))
-        self.informer(PODS).add_handler(deleted=self._pod_gone)
+        self._due_s: dict[str, float] = {}
+        """The monotonic time at which each terminating namespace may be emptied, by UID."""
+        self._namespaces.add_handler(
+            added=self._changed, updated=lambda _old, new: self._changed(new), deleted=self._gone
+        )
+        if not self.config.upstream_timing:
+            self.informer(PODS).add_handler(deleted=self._pod_gone)
 
     @property
     def workers(self) -> int:
@@ -67,7 +74,20 @@ class NamespaceController(Controller):
 
     def _changed(self, namespace: JsonObject) -> None:
         if meta.is_deleting(namespace):
+            due_s = self.host.clock.monotonic() + self.config.namespace_deletion_delay
+            self._due_s.setdefault(meta.uid(namespace), due_s)
             self.enqueue(namespace)
+
+    def _gone(self, namespace: JsonObject) -> None:
+        self._due_s.pop(meta.uid(namespace), None)
+
+    def _remaining_delay_s(self, namespace: JsonObject) -> float:
+        """Return the seconds until a terminating namespace may be emptied."""
+        is_skipped = meta.annotations(namespace).get(SKIP_DELETION_DELAY_ANNOTATION) == "true"
+        if is_skipped and not self.config.upstream_timing:
+            return 0.0
+        due_s = self._due_s.get(meta.uid(namespace))
+        return self.config.namespace_deletion_delay if due_s is None else due_s - self.host.clock.monotonic()
 
     def _pod_gone(self, pod: JsonObject) -> None:
         """Enqueue a terminating namespace as soon as its last pod is gone, instead of waiting for the next retry."""
@@ -85,8 +105,11 @@ class NamespaceController(Controller):
             raise
         if not meta.is_deleting(namespace) or FINALIZER not in (meta.spec(namespace).get("finalizers") or ()):
             return None
+        if (delay_s := self._remaining_delay_s(namespace)) > 0:
+            return delay_s
         deleted_s = parse_rfc3339(str(meta.metadata(namespace)["deletionTimestamp"]))
-        remains = RemainingContent(waited_s=self.host.clock.now() - deleted_s)
+        waited_s = self.host.clock.now() - deleted_s - self.config.namespace_deletion_delay
+        remains = RemainingContent(waited_s=MAX_FINALIZER_WAIT_S if self.config.upstream_timing else waited_s)
         await self._delete_content(key, remains)
         namespace = await self._write_conditions(namespace, remains)
         if remains.discovery_error:

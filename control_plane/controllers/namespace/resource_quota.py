@@ -97,7 +97,8 @@ class ResourceQuotaController(Controller):
                 self.enqueue(obj)
 
     def _api_changed(self, _definition: JsonObject) -> None:
-        self._undiscovered.set()
+        if not self.config.upstream_timing:
+            self._undiscovered.set()
 
     async def _discovery_loop(self) -> None:
         """Repeat discovery, because resources come and go and a quota may name one before it exists."""

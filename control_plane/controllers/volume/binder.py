@@ -37,6 +37,7 @@ STATUS_FIELDS_FROM_PV: Final = ("accessModes", "capacity", "currentVolumeAttribu
 """The PVC status fields that describe its bound PV."""
 UNSCHEDULED_EVENT_DELAY_S: Final = 15.0
 """The delay before an event reports that a PVC is waiting for its pod to be scheduled."""
+UPSTREAM_SYNC_PERIOD_S: Final = 15.0
 _PROVISIONER_INDEX: Final = "provisioner"
 
 
@@ -125,7 +126,15 @@ class VolumeBinder(Controller):
     def _enqueue_unbound_pvcs(self, class_name: str) -> None:
         """Enqueue the unbound PVCs of a storage class."""
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.CLASS_INDEX, class_name):
-            self._claim_changed(claim)
+            self._retry_pvc(meta.key(claim))
+
+    def _retry_pvc(self, key: str) -> None:
+        """Enqueue a pending PVC that may now be bound. Upstream notices that only at its next periodic sync."""
+        period_s = self.config.pvclaimbinder_sync_period or self.config.upstream_timing * UPSTREAM_SYNC_PERIOD_S
+        if period_s > 0:
+            self.queue.add_after(PVC_KEY_PREFIX + key, period_s - self.host.clock.monotonic() % period_s)
+        else:
+            self.queue.add(PVC_KEY_PREFIX + key)
 
     async def reconcile(self, key: str) -> float | None:
         """Sync the PV or PVC that `key` names: try to bind an unbound PVC, or check an existing binding."""
@@ -350,11 +359,11 @@ class VolumeBinder(Controller):
         """
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.VOLUME_INDEX, meta.name(volume)):
             if not storage.is_bound(claim):
-                self._claim_changed(claim)
+                self._retry_pvc(meta.key(claim))
         if reference is None:
             self._enqueue_unbound_pvcs(storage.pv_class_name(volume))
         else:
-            self.queue.add(PVC_KEY_PREFIX + storage.reference_key(reference))
+            self._retry_pvc(storage.reference_key(reference))
 
     async def _claim_of(self, reference: JsonObject, volume: JsonObject) -> JsonObject | None:
         """Return the PVC that `reference`, the claimRef of the PV `volume`, points to. Return None if no PVC has that

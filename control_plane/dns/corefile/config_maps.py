@@ -42,10 +42,13 @@ import /etc/coredns/custom/*.server
 _CLUSTER_ONLY: Final = ".:53 {\n kubernetes DOMAIN in-addr.arpa ip6.arpa {\n pods insecure\n }\n}\n"
 
 
-def default_config_map(domain: str) -> JsonObject:
-    """Build the ConfigMap that holds the default Corefile for the cluster domain `domain`."""
+def default_config_map(domain: str, *, upstream_ttl: bool = False) -> JsonObject:
+    """Build the ConfigMap that holds the default Corefile for the cluster domain `domain`.
+
+    With `upstream_ttl`, clients may cache the cluster's records for 30 seconds, as with kubeadm, instead of five.
+    """
     metadata = {"name": MAIN_CONFIG_MAP, "namespace": NAMESPACE}
-    data = {"Corefile": _DEFAULT.replace("DOMAIN", domain)}
+    data = {"Corefile": _DEFAULT.replace("DOMAIN", domain).replace("ttl 5", "ttl 30" if upstream_ttl else "ttl 5")}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
 
 

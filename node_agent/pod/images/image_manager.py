@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from argosy import logs
 from argosy.events import EventRecorder
 from argosy.host import Clock
+from argosy.node_agent.config import DEFAULT_PARALLEL_PULLS
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.images import keyring, loopback_hosts
 from argosy.node_agent.pod.images.keyring import Credential, Keyring
@@ -23,7 +24,6 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.images.image_manager")
 
-MAX_PARALLEL_PULLS = 4
 STALLED_PULL_WARNING_S = 60.0
 """A pull that makes no progress for this long is reported in an event."""
 PULL_ERROR_DISPLAY_S = 2.0
@@ -77,6 +77,7 @@ class ImageManager:
         records: PullRecords,
         loopback_hosts_dir: str = "",
         keyrings: Sequence[Keyring] = (),
+        parallel_pulls: int = DEFAULT_PARALLEL_PULLS,
     ) -> None:
         """Create the image manager.
 
@@ -91,7 +92,7 @@ class ImageManager:
         self._recorder = recorder
         self._lookup = lookup
         self._backoff = backoff.Backoff()
-        self._slots = asyncio.Semaphore(MAX_PARALLEL_PULLS)
+        self._slots = asyncio.Semaphore(parallel_pulls)
         self._last_error: dict[str, tuple[str, str]] = {}
         """The (reason, message) of the last failed pull, by pod and image. It is repeated during the backoff."""
         self._failures: dict[str, float] = {}

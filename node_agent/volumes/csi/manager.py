@@ -36,7 +36,6 @@ log = logs.get("node_agent.volumes.csi.manager")
 
 UNSTAGE_WAIT_S: Final = 2.0
 """How long a pod's termination waits for its volumes to be unstaged. Unstaging continues regardless."""
-USAGE_CACHE_TTL_S: Final = 60.0
 USAGE_WAIT_S: Final = 2.0
 """How long a stats request waits for drivers. Later results are kept for the next request."""
 
@@ -118,13 +117,13 @@ class CsiManager:
         plugin, path = f"{storage.CSI_PLUGIN}:{publication.paths.driver}", publication.paths.target_path
         return VolumeLocation(name, plugin, path if publication.is_mountable else "", True, publication.usage)
 
-    async def refresh_usage(self) -> None:
+    async def refresh_usage(self, max_age_s: float) -> None:
         """Ask the CSI drivers for the usage of volumes whose figures are outdated, waiting only briefly. `location`
         reports it.
         """
         now_s, measuring = self._clock.monotonic(), []
         for item in self._named.values():
-            if item.is_mountable and (item.measured_at_s is None or now_s - item.measured_at_s >= USAGE_CACHE_TTL_S):
+            if item.is_mountable and (item.measured_at_s is None or now_s - item.measured_at_s >= max_age_s):
                 item.measured_at_s = now_s
                 measuring.append(self._start(self._measure(item), "measure a volume"))
         with contextlib.suppress(TimeoutError):

@@ -80,6 +80,8 @@ class CustomResourceCodec:
         self.storage = storage
         self.terminating = False
         """Whether the CRD is being deleted, in which case creates are rejected."""
+        self.created_s = 0.0
+        """When the CRD was created, in Unix seconds."""
         self._convert = convert
 
     def prune_and_default(self, obj: JsonObject) -> bool:

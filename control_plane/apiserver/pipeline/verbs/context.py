@@ -37,6 +37,7 @@ class HandlerContext:
     allocator: ServiceAllocator
     authorization: AuthorizerChain
     faults: FaultHooks = field(default_factory=FaultHooks)
+    upstream_timing: bool = False
 
     def authorize_create(self, request: ApiRequest) -> None:
         """Authorize "create" for an update or apply that creates its object. Raises ApiError 403 if it is denied."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
@@ -33,6 +34,9 @@ from argosy.objects.types import JsonObject
 
 MAX_GENERATE_NAME_ATTEMPTS: Final = 8
 MAX_ALLOCATION_ATTEMPTS: Final = 16
+NEW_CRD_AGE_S: Final = 5.0
+NEW_CRD_DELAY_S: Final = 2.0
+"""How long upstream delays a create while its CRD is new, so that other API servers can catch up."""
 
 
 class NameTaken(errors.ApiError):
@@ -41,6 +45,9 @@ class NameTaken(errors.ApiError):
 
 async def create(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Create the object in the request body. Raises ApiError if it is rejected or already exists."""
+    codec = request.resource.custom_codec
+    if context.upstream_timing and codec is not None and context.host.clock.now() - codec.created_s < NEW_CRD_AGE_S:
+        await asyncio.sleep(NEW_CRD_DELAY_S)
     return await create_object(context, request, await _read(context, request), partial(_read, context, request))
 
 

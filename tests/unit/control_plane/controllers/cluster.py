@@ -68,7 +68,7 @@ class Cluster:
     def start_controllers(self, *names: str, **options: Any) -> ControllerManager:
         """Start the named controllers plus the service account controller, which pods depend on."""
         names = (*names, "serviceaccount-controller") if names else ()
-        options = {"leader_elect": False, "controllers": names or ("*",), **options}
+        options = {"leader_elect": False, "controllers": names or ("*",), "namespace_deletion_delay": 0, **options}
         config = Config(api_servers=(MANAGER_API,), **options)
         host = f"manager-{len(self._managers)}"
         manager = ControllerManager(config, self.host, Client(self.network.host(host), [MANAGER_API]))

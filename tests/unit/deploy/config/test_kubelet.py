@@ -8,6 +8,7 @@ import re
 import pytest
 
 from argosy.config_file.documents import ConfigFileError, parse_documents
+from argosy.daemon.flags import parse_partial
 from argosy.deploy.config import kubelet
 from argosy.node_agent.config import Config
 from tests.root import ROOT
@@ -72,3 +73,25 @@ def test_each_header_for_static_pods_is_a_flag_of_its_own() -> None:
 
 def test_the_ids_of_user_namespaces_are_a_flag() -> None:
     assert read(HEAD + "userNamespaces: {idsPerPod: 131072}\n")[0] == ("--user-namespaces-ids-per-pod=131072",)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("syncFrequency: 0s\nnodeLeaseDurationSeconds: 0", {"pod_sync_period_s": 0, "node_lease_duration_s": 40}),
+        (
+            "syncFrequency: 1m30s\nnodeLeaseDurationSeconds: 20",
+            {"pod_sync_period_s": 90, "node_lease_duration_s": 20},
+        ),
+        ("nodeStatusUpdateFrequency: 4s", {"node_status_update_s": 4, "node_status_report_s": 4}),
+        ("nodeStatusReportFrequency: 1m\nnodeStatusUpdateFrequency: 4s", {"node_status_report_s": 60}),
+        ("runtimeRequestTimeout: 15m", {"runtime_request_timeout": 900}),
+        ("volumeStatsAggPeriod: 5s", {"volume_stats_agg_period": 5}),
+        ("serializeImagePulls: true", {"parallel_image_pulls": 1}),
+        ("serializeImagePulls: false\nmaxParallelImagePulls: 7", {"parallel_image_pulls": 7}),
+    ],
+)
+def test_timing_settings_reach_the_kubelet(text: str, expected: dict[str, float]) -> None:
+    flags, notes = read(HEAD + text)
+    config = Config(**parse_partial(Config, flags))
+    assert ({name: getattr(config, name) for name in expected}, notes) == (expected, ())

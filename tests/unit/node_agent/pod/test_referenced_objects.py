@@ -1,6 +1,9 @@
 """Tests for when pods see changes of the ConfigMaps and Secrets that they refer to."""
 
 import asyncio
+from functools import partial
+from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -56,3 +59,25 @@ async def test_a_finished_pod_does_not_keep_an_immutable_object_cached(world: Wo
     world.api.remove("configmaps", "default/settings")
     put_settings(world, "new", immutable=True)
     assert await value_for_new_pod(world, "next") == "new"
+
+
+@pytest.mark.parametrize(
+    ("settings", "earliest_s", "latest_s"),
+    [({}, 0, 1), ({"sync_frequency": 20}, 14, 30), ({"upstream_timing": True}, 54, 90)],
+)
+@scene(partial(run_on_node, start=False))
+async def test_a_changed_config_map_refreshes_volumes_at_once_or_at_the_next_sync(
+    world: World, *, settings: dict[str, Any], earliest_s: float, latest_s: float
+) -> None:
+    volumes = world.start(**settings).context.volumes
+    put_settings(world, "old")
+    world.api.put("pods", reader("web"))
+    await world.wait_for_ready("default/web")
+    await asyncio.sleep(5)
+    with mock.patch.object(volumes, "set_up", wraps=volumes.set_up) as refresh:
+        changed_s = world.host.clock.monotonic()
+        world.api.change("configmaps", "default/settings", {"data": {"a": "new"}})
+        await world.wait_until(lambda: refresh.called, latest_s)
+        assert world.host.clock.monotonic() - changed_s >= earliest_s
+        world.api.change("pods", "default/web", {"metadata": {"annotations": {"sync": "now"}}})
+        await world.wait_until(lambda: refresh.call_count > 1, 1)

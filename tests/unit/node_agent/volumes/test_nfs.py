@@ -135,7 +135,7 @@ def test_stats_skip_an_unreachable_server_and_block_only_one_thread(
     node.set_up(pod)
 
     async def told() -> list[str]:
-        await node.volumes.refresh_usage()
+        await node.volumes.refresh_usage(60)
         return [place.name for place in node.volumes.locations(pod) if place.usage]
 
     async def scrape() -> None:

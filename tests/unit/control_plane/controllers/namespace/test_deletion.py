@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
 from argosy.client import Resource
 from argosy.control_plane.controllers.namespace import deletion
 from argosy.control_plane.controllers.namespace.deletion import RemainingContent, deletion_conditions
@@ -119,3 +120,27 @@ async def test_a_resource_that_vanishes_after_discovery_is_no_error(
     assert await cluster.get("namespaces", "n") is None
     assert not await cluster.list("configmaps", "n")
     assert not [record for record in caplog.records if record.levelname == "ERROR"]
+
+
+@pytest.mark.parametrize(
+    ("is_marked", "upstream_timing", "waits"), [(False, False, True), (True, False, False), (True, True, True)]
+)
+@scene(run)
+async def test_a_namespace_is_emptied_only_after_a_delay(
+    cluster: Cluster, *, is_marked: bool, upstream_timing: bool, waits: bool
+) -> None:
+    """`kubectl delete -f` deletes a manifest's Namespace first, and fails if the other objects are already gone."""
+    cluster.start_controllers("namespace-controller", namespace_deletion_delay=5, upstream_timing=upstream_timing)
+    metadata = {"name": "app", "annotations": {SKIP_DELETION_DELAY_ANNOTATION: str(is_marked).lower()}}
+    await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+    inside = {"name": "x", "namespace": "app"}
+    await cluster.create("configmaps", {"apiVersion": "v1", "kind": "ConfigMap", "metadata": inside})
+    await cluster.settle(10)
+    await cluster.delete("namespaces", "app")
+    await cluster.settle(2)
+    if waits:
+        await cluster.patch("namespaces", "app", {"metadata": {"labels": {"wakes": "the-controller"}}})
+    await cluster.settle(2.5)
+    assert (await cluster.get("configmaps", "app/x") is not None) == waits
+    await cluster.settle(1.5)
+    assert await cluster.get("namespaces", "app") is None

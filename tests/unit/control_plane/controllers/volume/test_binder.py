@@ -348,3 +348,19 @@ async def test_prebound_pv_with_another_volume_mode_emits_volume_mismatch(cluste
         'Cannot bind PersistentVolume "v" to requested PersistentVolumeClaim due to incompatible volumeMode.',
         'Cannot bind PersistentVolume to requested PersistentVolumeClaim "c" due to incompatible volumeMode.',
     ]
+
+
+@pytest.mark.parametrize(
+    ("options", "period_s"), [({"upstream_timing": True}, 15), ({"pvclaimbinder_sync_period": 40}, 40)]
+)
+@scene(run)
+async def test_a_pending_pvc_finds_a_later_pv_at_the_next_periodic_sync(
+    cluster: Cluster, *, options: dict[str, Any], period_s: float
+) -> None:
+    cluster.start_controllers(*NAMES, **options)
+    await cluster.create(PVCS, make_pvc("early"))
+    await cluster.settle(2 * period_s - cluster.host.clock.monotonic() % period_s + 1)
+    await cluster.create(PVS, volume("late"))
+    for wait_s, phase in ((period_s - 2, "Pending"), (3, "Bound")):
+        await cluster.settle(wait_s)
+        assert meta.status(await cluster.get(PVCS, "default/early") or {})["phase"] == phase

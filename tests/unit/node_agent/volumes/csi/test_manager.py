@@ -137,7 +137,7 @@ async def test_volume_stats_come_from_the_driver_and_survive_a_hung_call(world):
     volumes = world.agent.context.volumes
 
     async def shown() -> str:
-        await asyncio.wait_for(volumes.refresh_usage(), 3)
+        await asyncio.wait_for(volumes.refresh_usage(60), 3)
         return render_body(
             [
                 *metrics.volume_metrics([world.pod("default/web")], volumes),
