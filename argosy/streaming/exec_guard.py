@@ -8,17 +8,11 @@ because input is unread.
 from __future__ import annotations
 
 import contextlib
-import struct
-from typing import Final
 
 import orjson
 
 from argosy.streaming import remotecommand, spdy
 from argosy.streaming.pipe import Pipe
-
-_HEADER: Final = struct.Struct(">II")
-_CONTROL_FRAME: Final = 0x8003_0000
-_SIZE_MASK: Final = 0xFF_FFFF
 
 
 class GuardedExecPipe:
@@ -60,20 +54,14 @@ class GuardedExecPipe:
         return self._codec.encode(spdy.DataFrame(stream, failure, fin=True))
 
     def _take_whole_frames(self) -> bytes:
-        end = 0
-        while len(self._partial) >= (body := end + _HEADER.size):
-            first, second = _HEADER.unpack_from(self._partial, end)
-            if len(self._partial) < body + (second & _SIZE_MASK):
-                break
-            end = body + (second & _SIZE_MASK)
+        frames = spdy.take_whole_frames(self._partial)
+        for frame in frames:
             # Before v4, success is an error stream that is closed or reset without data.
-            is_reset = first == _CONTROL_FRAME | spdy.RST_STREAM
-            stream = int.from_bytes(self._partial[body : body + 4]) if is_reset else first
-            if stream == self._error_stream or first == _CONTROL_FRAME | spdy.GOAWAY:
+            kind = spdy.control_type(frame)
+            stream = int.from_bytes(frame[8:12] if kind == spdy.RST_STREAM else frame[:4])
+            if stream == self._error_stream or kind == spdy.GOAWAY:
                 self._error_stream = 0
-        frames = bytes(self._partial[:end])
-        del self._partial[:end]
-        return frames
+        return b"".join(frames)
 
     async def close_write(self) -> None:
         await self._server.close_write()

@@ -253,6 +253,21 @@ class Codec:
         return self._compress.compress(b"".join(parts)) + self._compress.flush(zlib.Z_SYNC_FLUSH)
 
 
+def take_whole_frames(buffer: bytearray) -> list[bytes]:
+    """Remove the complete frames from the start of `buffer`, and return them undecoded."""
+    frames, start = [], 0
+    while len(buffer) >= (end := start + 8 + int.from_bytes(buffer[start + 5 : start + 8])):
+        frames.append(bytes(buffer[start:end]))
+        start = end
+    del buffer[:start]
+    return frames
+
+
+def control_type(frame: bytes) -> int | None:
+    """Return the type of an undecoded control frame, such as PING, or None for a data frame."""
+    return int.from_bytes(frame[2:4]) if frame[0] & 0x80 else None
+
+
 def _pack(kind: int, flags: int, body: bytes) -> bytes:
     return struct.pack(">HHI", 0x8003, kind, int(flags) << 24 | len(body)) + body
 

@@ -36,6 +36,7 @@ from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.streaming import http1, remotecommand
 from argosy.streaming.pipe import hijack_connection, relay_session
+from argosy.streaming.runtime_pipe import RuntimeSessionPipe
 from argosy.tasks import background
 from argosy.wire.server_tls import optional_client_auth_context
 
@@ -360,7 +361,9 @@ class KubeletServer:
                 if name in UPGRADE_HEADERS or name == "sec-websocket-accept"
             }
             await client.write(http1.encode_response_headers(101, "Switching Protocols", kept))
-            await relay_session(client, response.pipe().detach())
+            runtime = response.pipe().detach()
+            is_spdy_command = options is not None and request.headers.get("Upgrade", "").lower() == "spdy/3.1"
+            await relay_session(client, RuntimeSessionPipe(runtime) if is_spdy_command else runtime)
         finally:
             client.close()
             response.close()
