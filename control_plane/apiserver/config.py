@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.daemon.flags import option, parse_seconds
+from argosy.daemon.flags import choice_parser, option, parse_seconds
 
 
 def _parse_max_token_expiration(text: str) -> float:
@@ -95,6 +95,11 @@ class Config:
     )
     default_not_ready_toleration_seconds: int = option(300, "how long pods stay on nodes that are not ready")
     default_unreachable_toleration_seconds: int = option(300, "how long pods stay on unreachable nodes")
+    local_path_provisioner: str = option(
+        "argosy.io/local-path",
+        "the provisioner that the StorageClass local-path names",
+        read=choice_parser("argosy.io/local-path", "rancher.io/local-path"),
+    )
     local_path_storage: bool = option(
         True, "create the default StorageClass local-path (volumes on the nodes' disks) if it does not exist"
     )

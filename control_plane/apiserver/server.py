@@ -189,7 +189,7 @@ class ApiServer:
                 await loopback.create_missing(self.pipeline, objects.system_priority_classes())
                 await loopback.create_missing(self.pipeline, flow_defaults.build_default_objects())
                 if self.config.local_path_storage:
-                    await objects.ensure_storage_class(self.pipeline)
+                    await objects.ensure_storage_class(self.pipeline, self.config.local_path_provisioner)
                 await rbac_objects.ensure_default_rbac(self.pipeline)
                 await service_addresses.repair_service_addresses(self.components)
                 if self.config.advertise_address:

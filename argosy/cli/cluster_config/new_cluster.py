@@ -54,7 +54,7 @@ def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, upl
         etcd_identity=bool(options.etcd_certificate),
         port_mappings=published_ports.resolve_port_mappings(options.publish or ()),
         registries=registries,
-        flags=process_flags.parse_process_flags(options.flag or []),
+        flags=_process_flags(options, file_settings),
         manifests=flag_values.resolve_manifest_paths(options.manifests or []),
     )
     result = cidrs.assign_cidrs(
@@ -80,6 +80,18 @@ def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, upl
             result, NodeConfig(f"the group {group.name}", 0, group.cpus, group.memory_bytes)
         )
     return replace(result, node_groups=groups)
+
+
+def _process_flags(options: UpOptions, file_settings: FileSettings) -> dict[str, list[str]]:
+    """Return the extra flags by process.
+
+    On kind, projects apply Rancher's StorageClass `local-path`. A provisioner is immutable, so a cluster like kind's
+    gives its own class of that name the same one.
+    """
+    from argosy.objects.storage import RANCHER_PROVISIONER
+
+    like_kind = [f"apiserver:--local-path-provisioner={RANCHER_PROVISIONER}"] if file_settings.storage_class else []
+    return process_flags.parse_process_flags([*like_kind, *(options.flag or [])])
 
 
 def _check_flag_targets(config: ClusterConfig) -> None:

@@ -38,14 +38,14 @@ def system_priority_classes() -> list[JsonObject]:
     return found
 
 
-def default_storage_classes() -> list[JsonObject]:
+def default_storage_classes(provisioner: str = storage.LOCAL_PATH_PROVISIONER) -> list[JsonObject]:
     """Return the default StorageClass, whose volumes are directories that the kubelet creates on the pod's node."""
     return [
         {
             "apiVersion": "storage.k8s.io/v1",
             "kind": "StorageClass",
             "metadata": {"name": storage.LOCAL_PATH_CLASS, "annotations": {storage.DEFAULT_CLASS_ANNOTATION: "true"}},
-            "provisioner": storage.LOCAL_PATH_PROVISIONER,
+            "provisioner": provisioner,
             "allowVolumeExpansion": True,
             "reclaimPolicy": "Delete",
             "volumeBindingMode": storage.WAIT_FOR_FIRST_CONSUMER,
@@ -53,12 +53,12 @@ def default_storage_classes() -> list[JsonObject]:
     ]
 
 
-async def ensure_storage_class(pipeline: RequestPipeline) -> None:
+async def ensure_storage_class(pipeline: RequestPipeline, provisioner: str = storage.LOCAL_PATH_PROVISIONER) -> None:
     """Create the default StorageClass if it is missing. Raises ApiError if a write fails.
 
     Earlier releases created it without `allowVolumeExpansion`, so that field is added unless it is already set.
     """
-    await loopback.create_missing(pipeline, default_storage_classes())
+    await loopback.create_missing(pipeline, default_storage_classes(provisioner))
     served = pipeline.context.resources.storage_resource("storage.k8s.io", "storageclasses")
     entry = served.cache.get(storage.LOCAL_PATH_CLASS) if served is not None else None
     found = entry.obj if entry is not None else {}

@@ -75,7 +75,9 @@ class RunningApiServer:
         )
 
 
-BOOTSTRAP_OPTIONS = frozenset({"service_cidr", "node_port_range", "local_path_storage", "encryption_provider_config"})
+BOOTSTRAP_OPTIONS = frozenset(
+    {"service_cidr", "node_port_range", "local_path_storage", "local_path_provisioner", "encryption_provider_config"}
+)
 """Options that change a server's initial data. With any of them, the server starts on an empty etcd."""
 _STORES = PreparedStores()
 _AUTHORITY: list[pki.CertificateAuthority] = []

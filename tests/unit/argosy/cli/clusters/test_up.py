@@ -286,6 +286,7 @@ def test_like_kind_is_one_node_and_the_class_standard(up: Up, monkeypatch: pytes
     monkeypatch.setattr(up_command, "_ensure_storage_class", lambda _layout, _config, name: classes.append(name))
     config = up("--like-kind")
     assert ([node.name for node in config.nodes], config.stores, classes) == (["unit-control-plane"], 1, ["standard"])
+    assert config.flags["apiserver"] == ["--local-path-provisioner=rancher.io/local-path"]
     with pytest.raises(ValueError, match="--like-kind cannot be combined with --config"):
         up("--like-kind --config kind.yaml")
 

@@ -22,3 +22,17 @@ async def test_cluster_starts_with_a_default_storage_class(api) -> None:
 async def test_default_storage_class_can_be_disabled(api) -> None:
     classes = api.client().resource("storage.k8s.io", "v1", "storageclasses")
     assert (await classes.list()).items == []
+
+
+@scene("with_api", local_path_provisioner=storage.RANCHER_PROVISIONER)
+async def test_ranchers_class_can_be_applied_over_that_of_a_cluster_like_kinds(api) -> None:
+    ranchers = {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": {"name": "local-path"},
+        "provisioner": storage.RANCHER_PROVISIONER,
+        "volumeBindingMode": "WaitForFirstConsumer",
+        "reclaimPolicy": "Delete",
+    }
+    patched = await api.client().storageclasses.patch("local-path", ranchers)
+    assert patched["provisioner"] == storage.RANCHER_PROVISIONER
