@@ -106,7 +106,7 @@ async def wait_for_readyz(api: Client, timeout_s: float) -> None:
     async def attempt() -> bool:
         try:
             # A missing encryption key is not part of startup, and the cluster must come up so that it can be fixed.
-            response = await api.request("GET", "/readyz?exclude=kms-providers")
+            response = await api.request("GET", "/readyz?exclude=kms-providers&exclude=informer-sync")
         except ApiError as error:
             if error.code == 501:
                 return True  # The running server is of a release that has no raw requests.

@@ -113,7 +113,8 @@ def _add_etcd_problems(report: dict[str, Any], problems: Sequence[EtcdProblem]) 
 def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, Any]) -> None:
     """Add each node's `state` to the report. It is `Crashed` if the node is powered off, and `Unknown` if the API is
     down.
-    On a control plane, also add the machines that joined and the number of hollow nodes in each state.
+    On a control plane, also add the machines that joined and the number of hollow nodes in each state, and
+    why the API server cannot decrypt, if so.
     """
     import asyncio
     from collections import Counter
@@ -124,11 +125,13 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
 
     async def ask() -> None:
         from argosy.deploy.lifecycle import bring_up
+        from argosy.deploy.lifecycle.store import decryption
         from argosy.objects.errors import ApiError
 
         api = bring_up.create_client(layout, config)
         try:
             async with asyncio.timeout(3.0):
+                report["decryption"] = await decryption.find_problem(api) if config.has_control_plane else ""
                 for node in (await api.nodes.list()).items:
                     found[node["metadata"]["name"]] = node
         except (ApiError, TimeoutError):
@@ -136,6 +139,7 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
         finally:
             await api.close()
 
+    report["decryption"] = ""
     asyncio.run(ask())
     for node in report["nodes"]:
         node["network_problems"] = _network_problems(found.get(node["name"]))
@@ -252,7 +256,7 @@ def _print(report: dict[str, Any]) -> None:
     for item in report["processes"]:
         if item.get("reason"):
             print(f"\n{item['name']} exited with {item['exit']}: {item['reason']}")
-    for text in report.get("store", ()):
+    for text in filter(None, (*report.get("store", ()), report.get("decryption"))):
         print(f"\n{text}")
     print()
     if "control_planes" in report:

@@ -62,7 +62,17 @@ def report_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -
     """
     if is_resumed:
         _await_ready(layout, config)
+    _warn_if_undecryptable(layout, config)
     print(f"Cluster {layout.name!r} is running.")
+
+
+def _warn_if_undecryptable(layout: Layout, config: ClusterConfig) -> None:
+    # Connecting would slow down the start of every other cluster.
+    if any(flag.startswith("--encryption-provider-config") for flags in config.flags.values() for flag in flags):
+        from argosy.deploy.lifecycle.store import decryption
+
+        if problem := decryption.find_cluster_problem(layout, config):
+            print(f"Warning: {problem}")
 
 
 def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_port: int) -> None:
@@ -96,6 +106,7 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
         if new is not None and not os.path.exists(layout.config_file):
             cleanup.remove_cluster(layout)
         raise
+    _warn_if_undecryptable(layout, config)
     context, which = kubeconfig.context_name(layout.name), well_known.cluster_name_flag(layout.name)
     print(f"Cluster {layout.name!r} is up after {progress.elapsed_s():.1f} s; kubectl context {context!r}.")
     print("It runs no containers. Try:")

@@ -208,6 +208,7 @@ async def wait_while_checking(waiting: Coroutine[Any, Any, None], check: Callabl
 async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:
     from argosy.deploy.lifecycle import addons, bring_up
     from argosy.deploy.lifecycle.crash_safety import node_boots
+    from argosy.deploy.lifecycle.store import decryption
 
     names = _nodes_to_wait_for(config)
     api = bring_up.create_client(layout, config)
@@ -215,6 +216,8 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
         if config.has_control_plane:
             with progress.step("the API server is ready", to="start the API server"):
                 await bring_up.wait_for_api_server(api, layout.api_sockets(config.apiservers), ready_s)
+            if problem := await decryption.find_problem(api):  # The next steps may time out because of it.
+                print(f"Warning: {problem}")
             await bring_up.ensure_builtin_objects(api, layout, config)
         if names:
             what = f"{len(names)} nodes are" if len(names) > 1 else f"node {names[0]} is"

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from argosy.testing import Cluster
+from tests.e2e.cluster.test_lifecycle import unstarted_clusters
 from tests.e2e.faults.conftest import build_aesgcm_provider, build_encryption_config
 from tests.e2e.faults.test_store import etcdctl
 from tests.root import ROOT
@@ -141,12 +142,14 @@ def test_kms_plugin_outage_rejects_new_secrets_until_it_returns(
         build_encryption_config(build_kms_provider(socket, timeout="2s"), build_aesgcm_provider("two"))
     )
     three.eventually(lambda: is_kms_unhealthy(three))
+    assert "its KMS plugin fails" in three.argosy("status")
     refused = three.kubectl_result(*create, "late", f"--from-literal=password={secret}")
     assert refused.returncode == 1 and "KMS provider vault: " in refused.stderr
     three.kubectl("create", "configmap", "meanwhile")
 
     with run_kms_plugin(socket):
         three.eventually(lambda: not is_kms_unhealthy(three))
+        assert "not ready" not in three.argosy("status")
         three.kubectl(*create, "late", f"--from-literal=password={secret}")
         restart(three, "apiserver-1")  # so that it relies only on etcd and the plugin
         after = secrets(three)
@@ -156,3 +159,28 @@ def test_kms_plugin_outage_rejects_new_secrets_until_it_returns(
         encryption_file.write_text(build_encryption_config(build_aesgcm_provider("two"), build_kms_provider(socket)))
         three.eventually(lambda: rewrite_secrets(three), equals={"two"}, what="other tests need no vault")
         encryption_file.write_text(build_encryption_config(build_aesgcm_provider("two")))
+
+
+def test_a_server_that_starts_without_a_key_is_unready_and_says_why(tmp_path: Path, cluster_kubectl: str) -> None:
+    file = tmp_path / "encryption.yaml"
+    file.write_text(build_encryption_config(build_aesgcm_provider("one")))
+    flags = [f"--flag=apiserver:--encryption-provider-config{end}" for end in (f"={file}", "-automatic-reload")]
+    cause = "cannot decrypt 1 of the stored secrets (no matching key was found"
+    with unstarted_clusters(tmp_path, cluster_kubectl, 1) as (cluster,):
+
+        def readiness() -> str:
+            done = cluster.kubectl_result("get", "--raw", "/readyz")
+            return done.stdout + done.stderr
+
+        assert "Warning" not in cluster.argosy("up", "--api-only", "--hollow-nodes", "1", *flags)
+        cluster.kubectl("create", "secret", "generic", "s", "--from-literal=a=b")
+        cluster.argosy("stop")
+        file.write_text(build_encryption_config(build_aesgcm_provider("two")))
+        assert cause in cluster.argosy("start")
+        assert cause in cluster.argosy("status")
+        assert "[-]informer-sync failed" in readiness()
+        cluster.kubectl("create", "configmap", "still-served")
+
+        file.write_text(build_encryption_config(build_aesgcm_provider("two", "one")))
+        cluster.eventually(readiness, equals="ok")
+        assert json.loads(cluster.argosy("status", "-o", "json"))["decryption"] == ""

@@ -54,24 +54,25 @@ class HealthEndpoints:
     def __init__(
         self,
         read_etcd: Callable[[], Awaitable[object]],
-        is_synced: HealthCheck,
-        can_decrypt: HealthCheck,
+        why_unsynced: Callable[[], str],
+        why_kms_fails: Callable[[], str],
         is_serving: HealthCheck,
         aggregation: StartupProgress,
     ) -> None:
         """Build the checks.
 
-        `is_synced` reports that the caches were loaded from etcd, and `can_decrypt` that encrypted data can be
-        read. `read_etcd` makes a linearizable read, and raises ApiError if that fails.
+        `why_unsynced` and `why_kms_fails` return "" while their checks pass. `read_etcd` makes a linearizable read,
+        and raises ApiError if that fails.
         """
+        self._reasons = {"informer-sync": why_unsynced, "kms-providers": why_kms_fails}
         self._read_etcd = read_etcd
         self._etcd_responded = False
         self._checks: dict[str, HealthCheck] = {
             "ping": _always_healthy,
             "log": _always_healthy,
             **dict.fromkeys(_ETCD_CHECKS, lambda: self._etcd_responded),
-            "informer-sync": is_synced,
-            "kms-providers": can_decrypt,
+            "informer-sync": lambda: not why_unsynced(),
+            "kms-providers": lambda: not why_kms_fails(),
             **dict.fromkeys(POST_START_HOOKS, _always_healthy),
             **{step: partial(aggregation.is_done, step) for step in STARTUP_STEPS},
             "shutdown": is_serving,
@@ -102,7 +103,8 @@ class HealthEndpoints:
                 return responses.text_response(http, "404 page not found\n", 404)
             if self.metrics.observe(name, endpoint, checks[name]()):
                 return responses.text_response(http, "ok")
-            return responses.text_response(http, f"internal server error: {name} is unhealthy\n", 500)
+            reason = self._reasons[name]() if name in self._reasons else f"{name} is unhealthy"
+            return responses.text_response(http, f"internal server error: {reason}\n", 500)
         lines, good = [], True
         for check_name, check in checks.items():
             if check_name in excluded:

@@ -13,6 +13,7 @@ from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.background.aggregation.merged_openapi import MergedOpenApi
 from argosy.control_plane.apiserver.config import Config
+from argosy.control_plane.apiserver.edges.rest import decryption_health
 from argosy.control_plane.apiserver.edges.rest.app import RestServer, build_server_tls_context
 from argosy.control_plane.apiserver.edges.rest.health import HealthEndpoints
 from argosy.control_plane.apiserver.edges.rest.http2 import GrpcServices
@@ -46,8 +47,8 @@ async def start_rest_server(
     discovery = MergedDiscovery(own, aggregation.services, aggregation.documents)
     health = HealthEndpoints(
         parts.store.current_revision,
-        parts.feeder.ready.is_set,
-        parts.encryption.is_healthy,
+        lambda: decryption_health.describe_unsynced(parts),
+        lambda: decryption_health.describe_kms_failure(parts),
         lambda: parts.healthy,
         aggregation.progress,
     )

@@ -353,6 +353,7 @@ class CacheFeeder:
                 names[routed[0].prefix].add(entry.key)
         for prefix, cache in self._caches.items():
             cache.reset(by_prefix.get(prefix, ()), revision)
+            cache.has_synced |= not cache.undecryptable
         for prefix, keys in self._sets.items():
             keys.names = names.get(prefix, set())
         self._reached(revision)
@@ -559,7 +560,8 @@ class CacheFeeder:
         key = event.kv.key.decode()
         cache_key = key[len(cache.prefix) :]
         revision = event.kv.mod_revision
-        cache.undecryptable.pop(cache_key, None)
+        if cache.undecryptable.pop(cache_key, None) is not None:
+            cache.has_synced |= not cache.undecryptable
         if event.type == pb.Event.DELETE:
             self._store.forget_key(key)
             self._change(cache, cache_key, None, revision)

@@ -69,6 +69,8 @@ class ResourceCache:
         self.ready = False
         self.undecryptable: dict[str, str] = {}
         """The keys of objects that could not be decrypted, each with the reason."""
+        self.has_synced = False
+        """Whether all objects could be decrypted at some time, as an informer needs in order to sync."""
 
     def __len__(self) -> int:
         return len(self._entries)
