@@ -19,9 +19,13 @@ if TYPE_CHECKING:
     from argosy.deploy.chaos.pods.injected import InjectedPodFault
     from argosy.deploy.chaos.pods.probe import ProbeReport, TrafficProbe
     from argosy.deploy.chaos.schedule import Step
+    from argosy.deploy.chaos.verdict.result import ChaosTestFailed, ChaosTestResult
+    from argosy.deploy.chaos.verdict.workloads.base import Rejected, Server
 
 __all__ = [
     "Chaos",
+    "ChaosTestFailed",
+    "ChaosTestResult",
     "Fault",
     "FaultError",
     "FaultNeverFired",
@@ -32,6 +36,8 @@ __all__ = [
     "PodChaos",
     "ProbeReport",
     "ProbeSourceWarning",
+    "Rejected",
+    "Server",
     "Step",
     "TrafficProbe",
 ]
@@ -52,5 +58,9 @@ _lazy_names.install_lazy_attributes(
         "ProbeReport": "argosy.deploy.chaos.pods.probe",
         "TrafficProbe": "argosy.deploy.chaos.pods.probe",
         "Step": "argosy.deploy.chaos.schedule",
+        "ChaosTestFailed": "argosy.deploy.chaos.verdict.result",
+        "ChaosTestResult": "argosy.deploy.chaos.verdict.result",
+        "Rejected": "argosy.deploy.chaos.verdict.workloads.base",
+        "Server": "argosy.deploy.chaos.verdict.workloads.base",
     },
 )

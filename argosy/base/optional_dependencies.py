@@ -86,6 +86,11 @@ def require_tracing_extra() -> None:
     _require_extra("tracing", TRACING_MODULES, "tracing")
 
 
+def require_workload_extra(name: str, module: str) -> None:
+    """Raise ValueError with the install command if the client library of a chaos test's workload is missing."""
+    _require_extra(name, (module,), f"the {name} workload")
+
+
 def _require_extra(name: str, modules: tuple[str, ...], purpose: str) -> None:
     for module in modules:
         try:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from types import TracebackType
-from typing import Any, Final, Unpack
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from argosy.deploy.chaos import inject, lapses, links, runner, schedule
 from argosy.deploy.chaos.api_fault_options import ApiFaultOptions, build_api_fault
@@ -26,6 +27,9 @@ from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.chaos.vocabulary import split_names
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
+
+if TYPE_CHECKING:
+    from argosy.deploy.chaos.verdict.result import ChaosTestResult
 
 MAX_UNCHECKED: Final = 1000
 _unchecked: dict[float, tuple[str, Fault]] = {}
@@ -317,6 +321,31 @@ class Chaos:
         print(f"chaos seed {seed}:", *(runner.format_step(step) for step in steps), sep="\n")
         with runner.run_in_background(self._cluster(), steps, lambda text: print(text, flush=True)):
             yield steps
+
+    def test(
+        self, *targets: str, workload: str | os.PathLike[str], check: bool = True, **options: Any
+    ) -> ChaosTestResult:
+        """Run clients against an application under seeded faults, and check that it lost no acknowledged write.
+
+        `targets` and `workload` are those of `argosy chaos test`, as in `test("statefulset/db", workload="redis")`.
+        So are the options `namespace`, `service`, `duration_s`, `seed`, `kinds`, `only`, `corrupt_path`, `clients`,
+        `rate`, `timeout_s`, `recovery_timeout_s`, `linearizable`, `check_budget`, `shrink_s` and `report`.
+
+        Raises `ChaosTestFailed` if the test fails or is inconclusive, unless `check` is false.
+        """
+        from argosy.deploy.chaos.verdict.options import ChaosTestOptions
+        from argosy.deploy.chaos.verdict.result import ChaosTestFailed
+        from argosy.deploy.chaos.verdict.run import run_test
+
+        self.before_component_fault()
+        chosen = ChaosTestOptions(targets, os.fspath(workload), **options)
+        result = run_test(self._layout.name, chosen, lambda text: print(text, flush=True))
+        print(result, flush=True)
+        if result.is_interrupted:
+            raise KeyboardInterrupt
+        if check and result.verdict != "passed":
+            raise ChaosTestFailed(result)
+        return result
 
     def active(self) -> list[Fault]:
         """Return the faults of the cluster's components that are currently active."""

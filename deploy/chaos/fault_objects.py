@@ -54,7 +54,7 @@ class FaultObjects:
     """
 
     def __init__(self, connect: Callable[[], Client], is_running: Callable[[], bool] = lambda: True) -> None:
-        self._connect, self._is_running = connect, is_running
+        self.connect, self._is_running = connect, is_running
         self.on_lapse: Callable[[str], None] = warnings.warn
         """Called with a description of each lapse of a fault that the Python API has healed."""
 
@@ -144,7 +144,7 @@ class FaultObjects:
         """Run `work` with a new client, and return its result."""
 
         async def call() -> T:
-            async with self._connect() as client, asyncio.timeout(timeout_s):
+            async with self.connect() as client, asyncio.timeout(timeout_s):
                 return await work(client)
 
         try:

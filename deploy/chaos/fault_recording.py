@@ -32,11 +32,16 @@ def record_fault(layout: Layout, fault: Fault, state: str, **fields: object) -> 
     """Add a fault's new state (`begun`, `healed` or `struck`) to the cluster's recording. Errors are ignored so that
     they cannot block healing. `fields` replace those of the line.
     """
+    record_line(layout, build_fault_record(fault, state) | fields)
+
+
+def record_line(layout: Layout, line: RecordingLine) -> None:
+    """Add a line with an `id` and a `state` to the cluster's recording, if one is in progress. Errors are ignored."""
     with contextlib.suppress(RecordingError, OSError):
         if recording_dir.read_active_settings(layout.recording_dir) is not None:
             control_socket.notify_process(
                 layout.recording_dir,
                 recording_dir.MACHINE_PART,
-                encode_line(build_fault_record(fault, state) | fields),
+                encode_line(line),
                 REPORT_TIMEOUT_S,
             )

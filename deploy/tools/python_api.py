@@ -81,6 +81,7 @@ SUBJECTS = (
     Subject("simulation", "Simulated clusters", "testing.simulated testing.failures.SimulationFailed"),
     Subject("faults", "Cluster and API faults", "deploy.chaos"),
     Subject("pod-faults", "Pod faults", "deploy.chaos.pods"),
+    Subject("chaos-tests", "Chaos tests", "deploy.chaos.verdict"),
     Subject("aggregated", "Aggregated API servers", "control_plane"),
 )
 

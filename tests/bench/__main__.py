@@ -26,6 +26,7 @@
     explore    runs per minute of `argosy explore`, and the time for 200 fault points
     reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, compared with kopf
     simulate   time and memory of `argosy simulate` for a day of 200 pods, and a day of 2,000
+    verdict    time and memory of the check for lost writes in `argosy chaos test`, for up to a million operations
 
 PEERS and CLIENT_PEERS are optional environment variables that name directories. A benchmark that cannot run on this
 machine prints why, and the others continue. Everything that was started is removed at the end.
@@ -49,6 +50,7 @@ NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
     *("churn", "ingress", "proxy", "shaping", "chain", "page", "client", "explore", "reconcile", "simulate"),
+    "verdict",
 )
 """The benchmarks in running order: `idle` needs a fresh cluster, and `store` and later ones need it gone."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

@@ -49,6 +49,7 @@ NOT_SWEPT = {
     "chaos api": "It makes one API request, which creates an object or does not.",
     "store keep": "Its start state takes minutes to make. test_diverged_members.py kills it at each stage instead.",
     "chaos corrupt": "It damages the user's files on purpose, and keeps no state.",
+    "chaos test": "It only injects faults that other commands also inject, and each of them expires by itself.",
     "chaos probe": "It only sends requests to the user's pods.",
     **{
         f"chaos pod {effect}": "It creates one object, which `chaos status` lists and `chaos heal` deletes."

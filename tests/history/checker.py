@@ -1,8 +1,7 @@
 """Checks that an etcd history is strictly serializable across all keys.
 
-Every operation must take effect at one instant between its request and its response. Searching for a valid order is
-too slow on long histories, so the checks use the order given by etcd's revisions and verify that it explains every
-observation.
+The checks for lost writes and for the order of operations are those of `argosy chaos test`. This adds what only etcd
+has: its watches, transactions and revisions must explain every observation.
 """
 
 from __future__ import annotations
@@ -12,6 +11,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import pairwise
 
+from msgspec.structs import replace
+
+from argosy.deploy.chaos.verdict.checker import find_out_of_order, tally_writes
 from tests.history.model import Event, History, Operation
 
 Log = Mapping[int, Mapping[str, str | None]]
@@ -64,16 +66,16 @@ def _writes(operations: list[Operation], log: Log) -> Iterator[str]:
     """Check that every acknowledged write is in the log, and that the log holds only what clients wrote."""
     places = {value: revision for revision, changes in log.items() for value in changes.values() if value is not None}
     written = {value for operation in operations if operation.kind == "write" for value in operation.values.values()}
-    for operation in operations:
-        if operation.kind != "write":
-            continue
-        if operation.done and log.get(operation.revision) != operation.values:
-            at = {places.get(value or "") for value in operation.values.values()}
-            yield f"acknowledged in {operation.revision} and lost: {operation.values} (found in {at})"
-        if not operation.done:
-            revisions = {places.get(value) for value in operation.values.values() if value is not None}
-            if len(revisions) > 1:
-                yield f"done in part: {operation.values}"
+    writes = [operation for operation in operations if operation.kind == "write"]
+    found = ((revision, frozenset(changes.items())) for revision, changes in log.items())
+    for operation in tally_writes(
+        ((one, (one.revision, frozenset(one.values.items()))) for one in writes), found
+    ).lost:
+        at = {places.get(value or "") for value in operation.values.values()}
+        yield f"acknowledged in {operation.revision} and lost: {operation.values} (found in {at})"
+    for operation in writes:
+        if not operation.done and len({places.get(value) for value in operation.values.values() if value}) > 1:
+            yield f"done in part: {operation.values}"
     for value in places.keys() - written:
         yield f"nobody wrote {value}"
     deletions = {(revision, key) for revision, changes in log.items() for key in changes if changes[key] is None}
@@ -117,17 +119,14 @@ def _reads(operations: list[Operation], log: Log) -> Iterator[str]:
 def _order(operations: list[Operation], log: Log) -> Iterator[str]:
     """Check that an operation that began after another had finished is ordered after it."""
     places = {value: revision for revision, changes in log.items() for value in changes.values() if value is not None}
-    ended = sorted((operation for operation in operations if operation.done), key=lambda one: one.done)
-    newest, position = 0, 0
-    for operation in sorted(operations, key=lambda one: one.begun):
-        while position < len(ended) and ended[position].done < operation.begun:
-            if ended[position].kind != "stale-read":
-                newest = max(newest, ended[position].revision)
-            position += 1
-        revision = operation.revision
-        if not operation.done:  # if it took effect anyway, it did so after it began
-            revision = next((places[value] for value in operation.values.values() if value in places), newest + 1)
-        if operation.kind == "write" and revision <= newest:
-            yield f"written in {revision}, though {newest} had been seen before it began: {operation.values}"
-        if operation.kind == "read" and operation.done and revision < newest:
-            yield f"stale: read at {revision}, though {newest} had been seen before it began"
+    known = [operation for operation in operations if operation.done]
+    for operation in operations:
+        revisions = [places[value] for value in operation.values.values() if value in places]
+        if not operation.done and revisions:  # It took effect anyway.
+            known.append(replace(operation, revision=revisions[0]))
+    for operation, newest in find_out_of_order(known):
+        though = f"though {newest.revision} had been seen before it began"
+        if operation.kind == "write":
+            yield f"written in {operation.revision}, {though}: {operation.values}"
+        else:
+            yield f"stale: read at {operation.revision}, {though}"

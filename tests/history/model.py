@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Literal
-
 import msgspec
 
+from argosy.deploy.chaos.verdict import history
 
-class Operation(msgspec.Struct, omit_defaults=True):
-    """One request. All times are nanoseconds on the same clock."""
 
-    kind: Literal["write", "read", "stale-read"]
-    begun: int
-    done: int = 0
-    """When the response arrived, or 0 if none did and the outcome is unknown."""
-    revision: int = 0
-    """The revision in the response header. For a write, this is the write's own revision."""
+class Operation(history.Operation):
+    """One request to etcd. Its revision is that of the response header, and without a response it is 0."""
+
     values: dict[str, str | None] = {}
     """The values written or read, by key. None means deleted or absent. No value is written twice."""
     modified: dict[str, int] = {}

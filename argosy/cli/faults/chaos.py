@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from argosy.base.well_known import cluster_name_flag
-from argosy.cli.faults import api, pod, target
+from argosy.cli.faults import api, chaos_test, pod, target
 from argosy.cli.faults.report import (
     describe_kept_data,
     fault_to_json,
@@ -77,6 +77,7 @@ def register(app: typer.Typer) -> None:
         group.command(name)(command)
     group.command("rate", help="Limit bandwidth. This is an alias of `bandwidth`.")(limit_bandwidth)
     pod.register(group)
+    chaos_test.register(group)
     app.add_typer(group, name="chaos")
 
 

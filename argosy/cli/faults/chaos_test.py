@@ -1,0 +1,143 @@
+"""`argosy chaos test`: checks whether an application loses data under faults."""
+
+from __future__ import annotations
+
+import json
+import sys
+import traceback
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from argosy.base.errors import UserError, describe_error
+from argosy.cli.faults.pod import NamespaceOption
+from argosy.cli.help_layout import grouped_by
+from argosy.cli.options import (
+    DEFAULT_NAME,
+    NameOption,
+    OutputOption,
+    command_from_dataclass,
+    is_json_output,
+    parse_duration_flag,
+)
+
+if TYPE_CHECKING:
+    from argosy.deploy.chaos.verdict.result import ChaosTestResult
+
+BROKEN_SETUP: Final = 2
+FLAG_HEADINGS: Final = {
+    "Workload options": "--workload --service --clients --rate --timeout",
+    "Fault options": "--duration --seed --kinds --only --corrupt-path",
+    "Check options": "--recovery-timeout --linearizable --check-budget --shrink",
+    "General options": "--report --output --namespace --name --help",
+}
+
+
+@dataclass(frozen=True)
+class Options:
+    """The arguments and flags of `argosy chaos test`."""
+
+    targets: Annotated[
+        list[str],
+        typer.Argument(
+            help="Pods to disturb, such as statefulset/db, deployment/web, pod/db-0 or app=db. Clients connect to "
+            "those of the first target.",
+            metavar="TARGET…",
+        ),
+    ]
+    workload: Annotated[
+        str,
+        typer.Option(
+            help="redis, redis-sentinel, postgres or etcd, optionally as a URL such as postgres://USER:PASSWORD@/DB; "
+            "an HTTP URL that contains {key}; or a Python file with write and read."
+        ),
+    ]
+    service: Annotated[str, typer.Option(help="Connect to the endpoints of this Service, as NAME or NAME:PORT.")] = ""
+    clients: Annotated[int, typer.Option(help="Number of clients. 0 means two for each pod, and at least four.")] = 0
+    rate: Annotated[float, typer.Option(help="Operations per second of all clients together.")] = 50.0
+    timeout: Annotated[str, typer.Option(help="Time after which an operation's outcome is unknown.")] = "2s"
+    duration: Annotated[str, typer.Option(help="How long to inject faults.")] = "5m"
+    seed: Annotated[int | None, typer.Option(help="Seed of the schedule. The default is random.")] = None
+    kinds: Annotated[
+        str, typer.Option(help="Comma-separated kinds of fault. There are also skew-clock and corrupt.")
+    ] = "partition,power-cut,kill,pause"
+    only: Annotated[str, typer.Option(help="Run only the faults with these numbers, such as 2,5.")] = ""
+    corrupt_path: Annotated[str, typer.Option(help="Files that corrupt may damage, such as '/data/*.log'.")] = ""
+    recovery_timeout: Annotated[str, typer.Option(help="How long the target may take to recover.")] = "3m"
+    linearizable: Annotated[
+        bool, typer.Option("--linearizable", help="Also read during the test, and report stale reads.")
+    ] = False
+    check_budget: Annotated[
+        int, typer.Option(help="Operations and values read that the linearizability check may examine.")
+    ] = 20_000_000
+    shrink: Annotated[str, typer.Option(help="After a failure, look this long for fewer faults that cause it.")] = ""
+    report: Annotated[str, typer.Option(help="Path of the HTML report. The default is in argosy-results.")] = ""
+    output: OutputOption = "text"
+    namespace: NamespaceOption = "default"
+    name: NameOption = DEFAULT_NAME
+
+
+def register(group: typer.Typer) -> None:
+    """Add `test` to the `argosy chaos` command."""
+    group.command("test", cls=grouped_by(FLAG_HEADINGS))(command_from_dataclass(Options, check_application))
+
+
+def check_application(options: Options) -> None:
+    """Check whether an application loses acknowledged writes under kills, pauses, partitions and power cuts.
+
+    The exit code is 0 if it passed, 1 if there was an anomaly, 2 if the command is wrong or cannot start, and 3 if
+    too little was tested to tell. Ctrl-C heals the current fault and reports on the test so far.
+    """
+    try:
+        as_json = is_json_output(options.output)
+        result = _run(options, as_json)
+    except Exception as error:  # Exit code 1 would claim that there was an anomaly.
+        is_expected = isinstance(error, UserError | ValueError | OSError)
+        print(f"argosy: {describe_error(error) if is_expected else traceback.format_exc()}", file=sys.stderr)
+        raise typer.Exit(BROKEN_SETUP) from None
+    from argosy.deploy.chaos.verdict.summary import build_json
+
+    print(json.dumps(build_json(result), indent=1) if as_json else result)
+    raise typer.Exit(result.exit_code)
+
+
+def _run(options: Options, as_json: bool) -> ChaosTestResult:
+    import logging
+
+    from argosy.base.optional_dependencies import require_cluster_extra, require_linux
+
+    require_linux("A chaos test")
+    require_cluster_extra()
+    from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.layout import Layout
+
+    namespaces.enter_if_rootless(Layout(options.name))
+    from argosy.deploy.chaos.verdict.options import ChaosTestOptions
+    from argosy.deploy.chaos.verdict.run import run_test
+
+    if logging.lastResort:  # Client libraries log a traceback for every connection that a fault breaks.
+        logging.lastResort.addFilter(logging.Filter("argosy"))
+    numbers = [part.strip() for part in options.only.split(",") if part.strip()]
+    if not all(part.isdecimal() for part in numbers):
+        raise ValueError(f"--only {options.only}: expected numbers of faults, such as 2,5")
+    chosen = ChaosTestOptions(
+        options.targets,
+        options.workload,
+        namespace=options.namespace,
+        service=options.service,
+        duration_s=parse_duration_flag(options.duration, "--duration"),
+        seed=options.seed,
+        kinds=options.kinds,
+        only=[int(part) for part in numbers],
+        corrupt_path=options.corrupt_path,
+        clients=options.clients,
+        rate=options.rate,
+        timeout_s=parse_duration_flag(options.timeout, "--timeout"),
+        recovery_timeout_s=parse_duration_flag(options.recovery_timeout, "--recovery-timeout"),
+        linearizable=options.linearizable,
+        check_budget=options.check_budget,
+        shrink_s=parse_duration_flag(options.shrink, "--shrink") if options.shrink else 0.0,
+        report=options.report,
+    )
+    return run_test(options.name, chosen, lambda text: print(text, file=sys.stderr if as_json else None, flush=True))

@@ -1,0 +1,88 @@
+"""Turns a history and its final read into the anomalies of a result."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from argosy.deploy.chaos.verdict.checker import tally_writes
+from argosy.deploy.chaos.verdict.history import ClientOperation
+from argosy.deploy.chaos.verdict.linearizability import check_linearizability
+from argosy.deploy.chaos.verdict.result import Anomaly, AnomalyKind, ChaosTestResult, FaultRun, FinalRead
+
+
+def check_writes(operations: Sequence[ClientOperation], final: FinalRead) -> list[Anomaly]:
+    """Return the writes that were lost or doubled, the rejected ones that appeared, and the values nobody wrote.
+
+    A write is lost if any up-to-date pod lacks it. If none is known to be up to date, all pods must lack it.
+    """
+    writes = [operation for operation in operations if operation.kind == "write"]
+    lacking: Counter[int] = Counter()
+    incomplete, doubled, appeared, unwritten = [], set[int](), set[int](), set[str]()
+    for pod, values in final.values.items():
+        tally = tally_writes(((write, write.value) for write in writes), values)
+        lacking.update(write.value for write in tally.lost)
+        incomplete += [pod] if tally.lost else []
+        doubled.update(write.value for write in tally.doubled)
+        appeared.update(write.value for write in tally.unacknowledged if write.is_rejected)
+        unwritten.update(map(repr, tally.unwritten))
+    lost = {value for value, count in lacking.items() if final.is_current or count == len(final.values)}
+    where = f" on {', '.join(incomplete)}" if len(incomplete) < len(final.values) else ""
+    if not final.is_current:
+        where = f", judging by what {', '.join(final.values)} last returned"
+    kinds: dict[AnomalyKind, tuple[set[int], str]] = {
+        "lost": (lost, f"acknowledged {_writes_were(lost)} lost{where}"),
+        "doubled": (doubled, f"{_writes_were(doubled)} applied more than once"),
+        "appeared": (appeared, f"rejected {_writes_were(appeared)} applied"),
+    }
+    anomalies = list(_list_anomalies(kinds, writes))
+    if unwritten:
+        text = f"the final read has values that no client wrote, such as {min(unwritten)} ({len(unwritten):,} in all)"
+        anomalies.append(Anomaly("unwritten", text))
+    return anomalies
+
+
+def _list_anomalies(
+    kinds: dict[AnomalyKind, tuple[set[int], str]], writes: Sequence[ClientOperation]
+) -> Iterator[Anomaly]:
+    for kind, (values, text) in kinds.items():
+        if found := [write for write in writes if write.value in values]:
+            first = f"the first is value {found[0].value}, sent to {found[0].pod} at {found[0].begun_s:.2f} s"
+            yield Anomaly(kind, f"{len(found):,} {text}; {first}", found)
+
+
+def _writes_were(values: set[int]) -> str:
+    return "write was" if len(values) == 1 else "writes were"
+
+
+def check_reads(result: ChaosTestResult, budget: int) -> None:
+    """Add the operations that are not linearizable to a result, or a doubt if they could not all be checked."""
+    checked = check_linearizability(result.operations, [write.value for write in result.lost], budget)
+    if checked.violations:
+        first, count = checked.violations[0], len(checked.violations)
+        text = (
+            f"{count:,} {'operation is' if count == 1 else 'operations are'} not linearizable; the first is a "
+            f"{first.operation.kind} on {first.operation.pod} at {first.operation.begun_s:.2f} s: {first.reason}"
+        )
+        result.anomalies.append(Anomaly("stale", text, [each.operation for each in checked.violations]))
+    if not checked.is_complete:
+        result.doubts.append(f"the linearizability check ran out of its {budget:,} steps; raise --check-budget")
+    if not any(operation.kind == "read" and operation.done for operation in result.operations):
+        result.doubts.append("no read succeeded, so linearizability was not checked")
+
+
+def find_causes(
+    faults: Sequence[FaultRun], operations: Iterable[ClientOperation], kept_after: Mapping[int, int] | None = None
+) -> Counter[int]:
+    """Count the operations by the number of the first fault that took effect and ended after each began.
+
+    `kept_after` has, by value, the last fault after which a write was still read. Only a later one can have lost it.
+    """
+    effective = [fault for fault in faults if not fault.problem]
+    ends, numbers = [fault.healed_s for fault in effective], [fault.number for fault in effective]
+    causes: Counter[int] = Counter()
+    for each in operations if effective else ():
+        index = max(bisect_left(ends, each.begun_s), bisect_right(numbers, (kept_after or {}).get(each.value, 0)))
+        causes[numbers[min(index, len(numbers) - 1)]] += 1
+    return causes

@@ -1,0 +1,224 @@
+"""Follows the application under test through the API: its pods, whether they are ready, and what happens to them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Collection, Iterator, Sequence
+from typing import Final
+
+from argosy.base.ip_families import is_ip_address
+from argosy.client import Client
+from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.verdict.result import ClusterEvent
+from argosy.deploy.chaos.verdict.targets import Target, find_target
+from argosy.deploy.chaos.verdict.workloads.base import Server, Workload
+from argosy.host import real_host
+from argosy.informer import InformerFactory
+from argosy.lookup.service_lookup import ENDPOINT_SLICES, NoReadyEndpoint, ServiceLookup
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+
+MAX_EVENTS: Final = 2000
+LOG_TIMEOUT_S: Final = 5.0
+
+
+class Application:
+    """The target's pods and the servers that clients use. It is used only in the event loop of `start`."""
+
+    def __init__(self, client: Client, namespace: str) -> None:
+        self._client, self._namespace = client, namespace
+        self._informers = InformerFactory(client, real_host(), lean=True)
+        self._pods = self._informers.informer("", "v1", "pods", namespace=namespace)
+        self._services = self._informers.informer("", "v1", "services", namespace=namespace)
+        self._events = self._informers.informer("", "v1", "events", namespace=namespace, fields="type=Warning")
+        self._nodes = self._informers.informer("", "v1", "nodes")
+        self._lookup = ServiceLookup(self._informers.informer(*ENDPOINT_SLICES, namespace=namespace), self._services)
+        self._targets: list[Target] = []
+        self._host, self._port = "", 0
+        self._dead: dict[str, set[str]] = {}
+        """The IDs of the containers that a fault has ended, by pod UID. Their pod's status is out of date."""
+        self.events: deque[ClusterEvent] = deque(maxlen=MAX_EVENTS)
+        """What happened last, with times on the monotonic clock."""
+
+    async def start(self, targets: Sequence[str], workload: Workload, service: str) -> None:
+        """Find the targets and the Service, and start following them. Raises FaultError if one does not exist."""
+        self._informers.start()
+        await self._informers.wait_synced()
+        self._targets = [await find_target(self._client, word, self._namespace) for word in targets]
+        for target in self._targets:
+            if not target.replicas and not target.select(self._pods.list()):
+                raise FaultError(f"{target.text} has no pods in namespace {self._namespace}")
+        self._choose_servers(workload, service)
+        self._pods.add_handler(updated=self._note_pod_change)
+        self._nodes.add_handler(updated=self._note_readiness)
+        old = {meta.uid(event) for event in self._events.list()}
+        self._events.add_handler(
+            added=lambda event: None if meta.uid(event) in old else self._note_warning(event),
+            updated=lambda _, event: self._note_warning(event),
+        )
+
+    async def stop(self) -> None:
+        """Stop following the application."""
+        await self._informers.stop()
+
+    def pods(self) -> list[JsonObject]:
+        """Return the pods of all targets, sorted by name."""
+        found = {meta.name(pod): pod for target in self._targets for pod in target.select(self._pods.list())}
+        return [found[name] for name in sorted(found)]
+
+    def is_ready(self, pod: JsonObject) -> bool:
+        """Return whether a pod is ready, and its status is newer than the last fault that ended its containers."""
+        return conditions.is_true(pod, "Ready") and not self._is_stale(pod)
+
+    def list_problems(self) -> list[str]:
+        """Say for each pod that is missing or not ready why that is."""
+        problems = [f"{meta.name(pod)} {self._explain(pod)}" for pod in self.pods() if not self.is_ready(pod)]
+        for target in self._targets:
+            if (count := len(target.select(self._pods.list()))) < max(1, target.replicas):
+                problems.append(f"{target.text} has {count} of its {max(1, target.replicas)} pods")
+        return problems
+
+    def list_silent_nodes(self) -> list[str]:
+        """Return the target's nodes that are not ready, or have not reported that a fault ended their containers."""
+        names = {meta.spec(pod).get("nodeName", ""): pod for pod in self.pods()}
+        return [
+            name
+            for name, pod in sorted(names.items())
+            if name
+            and (
+                not conditions.is_true(self._nodes.get(name) or {}, "Ready")
+                or (self._is_stale(pod) and conditions.is_true(pod, "Ready"))
+            )
+        ]
+
+    def is_in_backoff_after_kill(self) -> bool:
+        """Return whether the kubelet is delaying the restart of a container only because a fault killed it."""
+        return any(
+            _waiting_reason(each) == "CrashLoopBackOff"
+            and each.get("containerID") in self._dead.get(meta.uid(pod), ())
+            for pod in self.pods()
+            for each in _statuses(pod)
+        )
+
+    def note_killed(self, pods: Sequence[JsonObject]) -> None:
+        """Record that a fault has ended the containers that these versions of the pods list."""
+        for pod in pods:
+            self._dead[meta.uid(pod)] = {each.get("containerID") or "?" for each in _statuses(pod)}
+
+    def pods_on(self, nodes: Collection[str]) -> list[JsonObject]:
+        """Return all pods of the namespace that run on these nodes."""
+        return [pod for pod in self._pods.list() if meta.spec(pod).get("nodeName") in nodes]
+
+    def pod_cidrs_of(self, node: str) -> list[str]:
+        """Return a node's pod CIDRs."""
+        return list(meta.spec(self._nodes.get(node) or {}).get("podCIDRs") or ())
+
+    def servers(self) -> list[Server]:
+        """Return the servers that clients use. The host of one that is known to be down is empty."""
+        if not self._host:
+            return [self._as_server(pod, self._port) for pod in self._targets[0].select(self._pods.list())]
+        try:
+            return sorted(self._find_servers(self._host, self._port), key=lambda server: server.pod)
+        except NoReadyEndpoint:
+            return []
+
+    def resolve(self, host: str, port: int) -> Server:
+        """Return the pod behind an address or name, so that clients reach nothing else. Raises ConnectionError."""
+        try:
+            return next(server for server in self._find_servers(host, port) if server.host)
+        except (NoReadyEndpoint, StopIteration):
+            raise ConnectionError(f"{host} is not a running pod of namespace {self._namespace}") from None
+
+    async def read_last_log_line(self, pod: JsonObject) -> str:
+        """Return the last line that a pod's first unready container logged. Raises ApiError or TimeoutError."""
+        name = next((each["name"] for each in _statuses(pod) if not each.get("ready")), "")
+        lines = self._client.pods.logs(meta.name(pod), namespace=self._namespace, container=name, tail_lines=1)
+        async with asyncio.timeout(LOG_TIMEOUT_S):
+            return "".join([line async for line in lines]).strip()
+
+    def _choose_servers(self, workload: Workload, service: str) -> None:
+        name, _, port = service.rpartition("/")[2].partition(":")
+        if (port and not port.isdecimal()) or (name and workload.host):
+            raise FaultError(f"--service {service}: expected NAME or NAME:PORT, and no host in the workload's URL")
+        host, self._port = name or workload.host, int(port or workload.port)
+        name, _, domain = host.partition(".")
+        is_local = domain.partition(".")[0] in ("", self._namespace)
+        if found := is_local and self._services.get(f"{self._namespace}/{name}"):
+            ports = [each["port"] for each in meta.spec(found).get("ports") or ()]
+            usual = workload.default_port
+            self._host, self._port = name, self._port or (ports[0] if ports and usual not in ports else usual)
+            if self._port not in ports and meta.spec(found).get("clusterIP") != "None":
+                raise FaultError(f"Service {name} has no port {self._port}; choose from {ports}")
+            return
+        self._port = self._port or workload.default_port
+        if host and not (is_local and name == self._targets[0].name):
+            if not self._pods.get(f"{self._namespace}/{name}"):
+                raise FaultError(
+                    f"there is no Service or pod {host} in namespace {self._namespace}; "
+                    "omit the host to connect to the target's pods"
+                )
+            self._host = name
+
+    def _find_servers(self, host: str, port: int) -> Iterator[Server]:
+        name = host.partition(".")[0]
+        is_service = self._services.get(f"{self._namespace}/{name}") is not None
+        if not is_service and (pod := self._pods.get(f"{self._namespace}/{name}")):
+            yield self._as_server(pod, port)
+            return
+        for address, target in self._lookup.endpoints(
+            host if is_ip_address(host) else f"{name}.{self._namespace}", port
+        ):
+            for pod in self._pods.list():
+                if any(each["ip"] == address for each in meta.status(pod).get("podIPs") or ()):
+                    yield self._as_server(pod, target)
+
+    def _as_server(self, pod: JsonObject, port: int) -> Server:
+        ports = (each["containerPort"] for item in meta.spec(pod)["containers"] for each in item.get("ports") or ())
+        # After a reboot, another pod may have the address that is still in this pod's status.
+        is_down = self._is_stale(pod) or meta.status(pod).get("phase") != "Running"
+        return Server(meta.name(pod), "" if is_down else meta.status(pod).get("podIP", ""), port or next(ports, 0))
+
+    def _is_stale(self, pod: JsonObject) -> bool:
+        dead = self._dead.get(meta.uid(pod))
+        return dead is not None and all(each.get("containerID") in dead for each in _statuses(pod))
+
+    def _explain(self, pod: JsonObject) -> str:
+        for each in _statuses(pod):
+            if reason := _waiting_reason(each):
+                return f"is in {reason}"
+        if self._is_stale(pod):
+            return "has not restarted"
+        return "is not ready" if (phase := meta.status(pod).get("phase")) == "Running" else f"is {phase}"
+
+    def _note(self, subject: str, text: str, *, is_good: bool = False) -> None:
+        self.events.append(ClusterEvent(real_host().clock.monotonic(), subject, text, is_good))
+
+    def _note_pod_change(self, old: JsonObject, new: JsonObject) -> None:
+        if not any(target.select([new]) for target in self._targets):
+            return
+        before = {each["name"]: each.get("restartCount", 0) for each in _statuses(old)}
+        for each in _statuses(new):
+            if each.get("restartCount", 0) > before.get(each["name"], 0):
+                code = ((each.get("lastState") or {}).get("terminated") or {}).get("exitCode", "unknown")
+                self._note(meta.name(new), f"container {each['name']} restarted after exit code {code}")
+        for label, value in meta.labels(new).items() - meta.labels(old).items():
+            self._note(meta.name(new), f"is labeled {label}={value}", is_good=True)
+        self._note_readiness(old, new)
+
+    def _note_readiness(self, old: JsonObject, new: JsonObject) -> None:
+        if (is_ready := conditions.is_true(new, "Ready")) != conditions.is_true(old, "Ready"):
+            self._note(meta.name(new), "is ready" if is_ready else "is not ready", is_good=is_ready)
+
+    def _note_warning(self, event: JsonObject) -> None:
+        name = (event.get("involvedObject") or {}).get("name")
+        if any(meta.name(pod) == name for pod in self.pods()):
+            self._note(str(name), f"{event.get('reason')}: {event.get('message', '')[:200]}")
+
+
+def _statuses(pod: JsonObject) -> list[JsonObject]:
+    return list(meta.status(pod).get("containerStatuses") or ())
+
+
+def _waiting_reason(status: JsonObject) -> str:
+    return str(((status.get("state") or {}).get("waiting") or {}).get("reason", ""))

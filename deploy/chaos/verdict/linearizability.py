@@ -1,0 +1,92 @@
+"""Checks that the reads and writes of each key are linearizable.
+
+A key only gains values, so in a linearizable history its reads form a chain in which each contains the one before.
+That chain gives every operation a revision, and no search for an order is needed.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from msgspec.structs import replace
+
+from argosy.deploy.chaos.verdict.checker import find_out_of_order
+from argosy.deploy.chaos.verdict.history import ClientOperation, Value
+
+DEFAULT_BUDGET: Final = 20_000_000
+"""How many steps the check may take. An operation costs one, and so does each value that a read returned."""
+
+
+@dataclass(frozen=True)
+class Violation:
+    """An operation that no linearizable store could have allowed, and why."""
+
+    operation: ClientOperation
+    reason: str
+
+
+@dataclass(frozen=True)
+class Linearizability:
+    """The violations found, and whether the budget was enough to check every key."""
+
+    violations: list[Violation]
+    is_complete: bool
+
+
+def check_linearizability(
+    operations: Iterable[ClientOperation], lost: Collection[int] = (), budget: int = DEFAULT_BUDGET
+) -> Linearizability:
+    """Check as many keys as the budget allows. The `lost` values are left out, because they are reported as lost."""
+    by_key: defaultdict[str, list[ClientOperation]] = defaultdict(list)
+    for operation in operations:
+        if operation.done or (operation.kind == "write" and not operation.is_rejected):
+            by_key[operation.key].append(operation)
+    violations: list[Violation] = []
+    ignored = frozenset(lost)
+    for history in by_key.values():
+        budget -= sum(1 + len(operation.seen) for operation in history)
+        if budget < 0:
+            break
+        violations += _check_key(history, ignored)
+    return Linearizability(sorted(violations, key=lambda each: each.operation.begun), budget >= 0)
+
+
+def _check_key(history: Sequence[ClientOperation], lost: frozenset[int]) -> Iterator[Violation]:
+    writes = {one.value: one for one in history if one.kind == "write" and one.value not in lost}
+    reads = sorted((one for one in history if one.kind == "read"), key=lambda one: len(set(one.seen) - lost))
+    ordered: list[ClientOperation] = []
+    chain: set[Value] = set()
+    revision, previous = 0, None
+    for read in reads:
+        seen = set(read.seen) - lost
+        if strange := seen - writes.keys():
+            yield Violation(read, f"it returned {_first(strange)}, which was rejected or never written")
+        elif previous is not None and (missing := chain - seen):
+            yield Violation(read, f"it lacks {_first(missing)}, and {_describe(previous)} lacks one of its values")
+        else:
+            if added := seen - chain:
+                revision += 2
+                ordered += [replace(writes[int(value)], revision=revision - 1) for value in added]
+            ordered.append(replace(read, revision=revision))
+            chain, previous = seen, read
+    ordered += [replace(one, revision=revision + 1) for one in writes.values() if one.done and one.value not in chain]
+    for late, earlier in find_out_of_order(ordered, writes_commute=True):
+        if late.kind == "write":
+            reason = f"reads show it before {_describe(earlier)}, which had finished when it began"
+        elif earlier.kind == "write":
+            reason = f"it lacks {earlier.value}, which was acknowledged at {earlier.ended_s:.2f} s"
+        else:
+            reason = f"it lacks {_first(set(earlier.seen) - lost - set(late.seen))}, which {_describe(earlier)} saw"
+        yield Violation(late, reason)
+
+
+def _first(values: Iterable[Value]) -> str:
+    return min(map(repr, values), key=lambda text: (len(text), text))
+
+
+def _describe(operation: ClientOperation) -> str:
+    what = f"the write of {operation.value}" if operation.kind == "write" else f"the read from {operation.pod}"
+    return f"{what} at {operation.ended_s:.2f} s"

@@ -1,0 +1,100 @@
+"""The settings of `argosy chaos test` and `cluster.chaos.test`, and the command that replays a test."""
+
+from __future__ import annotations
+
+import math
+import os
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.base.well_known import cluster_name_flag
+from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.schedule import DEFAULT_APPLICATION_KINDS
+from argosy.deploy.chaos.verdict.linearizability import DEFAULT_BUDGET
+from argosy.deploy.chaos.verdict.workloads.address import PASSWORD_ENV_VAR, remove_password
+
+MAX_OPERATIONS: Final = 1_000_000
+MAX_CLIENTS: Final = 100
+
+
+@dataclass
+class ChaosTestOptions:
+    """What to test and how. The fields are described in `Chaos.test`."""
+
+    targets: Sequence[str]
+    workload: str
+    namespace: str = "default"
+    service: str = ""
+    duration_s: float = 300.0
+    seed: int | None = None
+    kinds: Sequence[str] = DEFAULT_APPLICATION_KINDS
+    only: Sequence[int] = ()
+    corrupt_path: str = ""
+    clients: int = 0
+    rate: float = 50.0
+    timeout_s: float = 2.0
+    recovery_timeout_s: float = 180.0
+    linearizable: bool = False
+    check_budget: int = DEFAULT_BUDGET
+    shrink_s: float = 0.0
+    report: str = ""
+
+    def __post_init__(self) -> None:
+        kinds = self.kinds.split(",") if isinstance(self.kinds, str) else self.kinds
+        self.kinds = tuple(kind.strip().lower().replace("_", "-") for kind in kinds if kind.strip())
+        self.only, self.report = tuple(self.only), os.fspath(self.report)
+
+    def validate(self) -> None:
+        """Raise FaultError, naming the flag, if a setting is invalid."""
+        if not self.targets:
+            raise FaultError("name the target, such as statefulset/db")
+        positive = {
+            "--duration": self.duration_s,
+            "--rate": self.rate,
+            "--timeout": self.timeout_s,
+            "--recovery-timeout": self.recovery_timeout_s,
+            "--check-budget": self.check_budget,
+        }
+        for flag, value in positive.items():
+            if not 0 < value < math.inf:
+                raise FaultError(f"{flag} {value:g}: must be more than 0")
+        if self.shrink_s < 0:
+            raise FaultError(f"--shrink {self.shrink_s:g}s: must not be negative")
+        if not 0 <= self.clients <= MAX_CLIENTS:
+            raise FaultError(f"--clients {self.clients}: must be between 1 and {MAX_CLIENTS}")
+        if self.rate * self.duration_s > MAX_OPERATIONS:
+            raise FaultError(f"a test has at most {MAX_OPERATIONS:,} operations; lower --rate or --duration")
+
+
+def build_replay_command(cluster: str, options: ChaosTestOptions) -> str:
+    """Return the shell command that runs the same faults again. It has no password."""
+    workload, usual = remove_password(options.workload), ChaosTestOptions((), "")
+    words = ["argosy", "chaos", "test", *options.targets, "--workload", workload, "--seed", str(options.seed)]
+    for flag, name in _REPLAYED.items():
+        value = getattr(options, name)
+        if value is True:
+            words.append(flag)
+        elif isinstance(value, tuple) and value != getattr(usual, name):
+            words += [flag, ",".join(map(str, value))]
+        elif value != getattr(usual, name):
+            words += [flag, f"{value}".removesuffix(".0") + "s" * name.endswith("_s")]
+    reminder = f"  # with the password in ${PASSWORD_ENV_VAR}" if workload != options.workload else ""
+    return shlex.join(words) + cluster_name_flag(cluster) + reminder
+
+
+_REPLAYED: Final = {
+    "--namespace": "namespace",
+    "--service": "service",
+    "--duration": "duration_s",
+    "--kinds": "kinds",
+    "--only": "only",
+    "--corrupt-path": "corrupt_path",
+    "--clients": "clients",
+    "--rate": "rate",
+    "--timeout": "timeout_s",
+    "--recovery-timeout": "recovery_timeout_s",
+    "--linearizable": "linearizable",
+    "--check-budget": "check_budget",
+}

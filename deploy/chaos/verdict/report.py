@@ -1,0 +1,61 @@
+"""Writes a chaos test's report as one HTML file without scripts."""
+
+from __future__ import annotations
+
+import os
+from importlib import resources
+from typing import Final
+
+import jinja2
+
+from argosy.base.errors import describe_error
+from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.verdict import plot, summary
+from argosy.deploy.chaos.verdict.result import ChaosTestResult
+from argosy.files import atomic_file
+
+DEFAULT_DIRECTORY: Final = "argosy-results"
+
+
+def reserve_path(path: str, name: str) -> str:
+    """Return where the report goes. Raises FaultError now, instead of after the test, if it cannot be written."""
+    path = path or f"{DEFAULT_DIRECTORY}/chaos-test-{name.rpartition('_')[2]}.html"
+    directory = os.path.dirname(path) or "."
+    try:
+        os.makedirs(directory, exist_ok=True)
+    except OSError as error:
+        raise FaultError(
+            f"cannot write the report {path}: {describe_error(error)}; choose another --report"
+        ) from None
+    if (os.path.exists(path) and not os.path.isfile(path)) or not os.access(directory, os.W_OK):
+        raise FaultError(f"cannot write the report {path}; pass --report with a file in a writable directory")
+    return path
+
+
+def save_report(result: ChaosTestResult) -> None:
+    """Write a result's report. If that fails, the result says so instead of naming the file."""
+    try:
+        atomic_file.write(result.report, render_report(result).encode(errors="replace"), 0o644)
+    except OSError as error:
+        result.report = ""
+        result.notes.append(f"the report could not be written: {describe_error(error)}")
+
+
+def render_report(result: ChaosTestResult) -> str:
+    """Return the report as HTML."""
+    environment = jinja2.Environment(
+        autoescape=True, trim_blocks=True, lstrip_blocks=True, undefined=jinja2.StrictUndefined
+    )
+    environment.filters["number"] = "{:,}".format
+    environment.filters["seconds"] = "{:.1f} s".format
+    template = resources.files("argosy.deploy.chaos.verdict").joinpath("report.html").read_text(encoding="utf-8")
+    return environment.from_string(template).render(
+        result=result,
+        verdict=result.verdict,
+        lost=result.lost,
+        writes=result.count_writes(),
+        traffic=summary.measure_traffic(result),
+        plot=plot.Plot(result),
+        at=plot,
+        summary=summary,
+    )

@@ -1,0 +1,138 @@
+"""What a chaos test observed, and its verdict."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final, Literal
+
+import msgspec
+
+from argosy.deploy.chaos.verdict.availability import Outage
+from argosy.deploy.chaos.verdict.history import ClientOperation, Value
+
+EXIT_CODES: Final = {"passed": 0, "failed": 1, "inconclusive": 3}
+AnomalyKind = Literal["lost", "doubled", "appeared", "unwritten", "stale", "unrecovered"]
+
+
+class ClusterEvent(msgspec.Struct):
+    """Something that happened to a pod or node during a test."""
+
+    at_s: float
+    subject: str
+    text: str
+    is_good: bool = False
+
+
+class FaultRun(msgspec.Struct):
+    """One fault of the schedule as it was run. Times are seconds from the start of the test."""
+
+    number: int
+    kind: str
+    text: str
+    begun_s: float
+    healed_s: float = 0.0
+    problem: str = ""
+    """Why it did not take effect, or empty if it did."""
+    downtime_s: float = 0.0
+    """The length of the outages that ended between its start and the next fault's."""
+    time_to_recover_s: float | None = None
+    """How long after healing writes were acknowledged again, or None if they never were."""
+    lost: int = 0
+    """How many lost writes it is the likely cause of."""
+
+
+class FinalRead(msgspec.Struct):
+    """The values that each pod returned at the end."""
+
+    values: dict[str, list[Value]]
+    is_current: bool = True
+    """Whether the pods are known to be up to date."""
+    left_out: list[str] = []
+    """The pods that did not respond or were behind."""
+
+
+class Anomaly(msgspec.Struct):
+    """One kind of misbehavior, with the operations that show it."""
+
+    kind: AnomalyKind
+    text: str
+    operations: list[ClientOperation] = []
+
+
+class ChaosTestResult(msgspec.Struct):
+    """The outcome of `Chaos.test`. Printing it shows the summary that `argosy chaos test` prints.
+
+    `verdict` is `passed`, `failed` or `inconclusive`. `anomalies` say why it failed, and `doubts` why it is
+    inconclusive. `lost` has the acknowledged writes that were lost, out of all `operations`. `faults` has each
+    fault with its `time_to_recover_s`, and `downtime_s` is the time without an acknowledged write. `report` is the
+    path of the HTML report, and `replay` a command that runs the same faults. `shrunk` has the numbers of the
+    fewest faults that were seen to cause the anomaly.
+    """
+
+    target: str
+    workload: str
+    seed: int
+    name: str
+    """What the names of the test's keys start with."""
+    started_s: float = 0.0
+    """When the test started, in Unix seconds."""
+    elapsed_s: float = 0.0
+    operations: list[ClientOperation] = []
+    faults: list[FaultRun] = []
+    events: list[ClusterEvent] = []
+    outages: list[Outage] = []
+    read_from: list[str] = []
+    """The pods of the final read."""
+    anomalies: list[Anomaly] = []
+    doubts: list[str] = []
+    notes: list[str] = []
+    is_interrupted: bool = False
+    replay: str = ""
+    shrunk: list[int] = []
+    report: str = ""
+
+    @property
+    def verdict(self) -> str:
+        """`failed` if there is an anomaly, `passed` if there is evidence of none, and otherwise `inconclusive`."""
+        has_evidence = self.acknowledged and self.read_from and any(not fault.problem for fault in self.faults)
+        return "failed" if self.anomalies else "passed" if has_evidence and not self.doubts else "inconclusive"
+
+    @property
+    def exit_code(self) -> int:
+        """The command's exit code: 0, 1 or 3."""
+        return EXIT_CODES[self.verdict]
+
+    @property
+    def acknowledged(self) -> int:
+        """How many writes were acknowledged."""
+        return self.count_writes()["acknowledged"]
+
+    @property
+    def lost(self) -> list[ClientOperation]:
+        """The acknowledged writes that the final read lacks, in the order in which they began."""
+        return [operation for each in self.anomalies if each.kind == "lost" for operation in each.operations]
+
+    @property
+    def downtime_s(self) -> float:
+        """The total time in which no write was acknowledged."""
+        return sum(outage.length_s for outage in self.outages)
+
+    def count_writes(self) -> Counter[str]:
+        """Count the writes that were `acknowledged`, were `rejected` and have an `unknown` outcome."""
+        return Counter(operation.outcome for operation in self.operations if operation.kind == "write")
+
+    def __str__(self) -> str:
+        from argosy.deploy.chaos.verdict.summary import format_summary
+
+        return format_summary(self)
+
+    def __repr__(self) -> str:
+        return f"<chaos test of {self.target}: {self.verdict}>"
+
+
+class ChaosTestFailed(AssertionError):
+    """A chaos test found an anomaly or was inconclusive. `result` has the details."""
+
+    def __init__(self, result: ChaosTestResult) -> None:
+        super().__init__(str(result))
+        self.result = result

@@ -1,0 +1,74 @@
+"""The interface of a workload, and the two names that a user's workload file may need."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.deploy.chaos.verdict.history import Value
+
+MAX_VALUE_CHARS: Final = 60
+
+
+class Rejected(Exception):
+    """Raised by a workload's `write` if the error proves that the write did not happen, and never will."""
+
+
+@dataclass(frozen=True)
+class Server:
+    """The pod that a client of `argosy chaos test` connects to: its name, its current IP address and its port."""
+
+    pod: str
+    host: str
+    port: int
+
+
+Resolver = Callable[[str, int], Server]
+"""Finds the pod behind a host name or IP address of the cluster, with a port. Raises ConnectionError."""
+
+
+class Connection(ABC):
+    """One client's connection. It is used for one call at a time, never retries, and is closed after a failure."""
+
+    pod: str = ""
+    """The pod that handled the last call, if that is not the one that the client connected to."""
+
+    async def setup(self, key: str) -> None:  # noqa: B027
+        """Create what holds a key's values, unless it exists."""
+
+    @abstractmethod
+    async def write(self, key: str, value: int) -> None:
+        """Add a value to a key. Raises Rejected if that provably did not happen."""
+
+    @abstractmethod
+    async def read(self, key: str) -> Iterable[object]:
+        """Return a key's values, with any duplicates. A key that does not exist has none."""
+
+    async def cleanup(self, key: str) -> None:  # noqa: B027
+        """Delete a key."""
+
+    async def close(self) -> None:  # noqa: B027
+        """Close the connection."""
+
+
+@dataclass(frozen=True)
+class Workload:
+    """How to connect to an application."""
+
+    connect: Callable[[Server, Resolver], Awaitable[Connection]]
+    host: str = ""
+    """The Service or pod to connect to, or empty for the target's pods."""
+    port: int = 0
+    default_port: int = 0
+    has_key_per_write: bool = False
+    """Whether a key can hold only one value."""
+
+
+def parse_value(found: object) -> Value:
+    """Convert what a read returned to the integer that was written, or else to text."""
+    if isinstance(found, int):
+        return found
+    text = (bytes(found).decode(errors="replace") if isinstance(found, bytes | bytearray) else str(found)).strip()
+    return int(text) if text.isascii() and text.isdigit() and len(text) < 19 else text[:MAX_VALUE_CHARS]

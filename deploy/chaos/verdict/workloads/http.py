@@ -1,0 +1,74 @@
+"""The HTTP workload, which sends each value to its own URL with PUT, and reads it back with GET."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Iterable
+from typing import Final
+
+from argosy.base.ip_families import join_host_port
+from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.verdict.workloads.address import Address
+from argosy.deploy.chaos.verdict.workloads.base import Connection, Rejected, Resolver, Server, Workload
+from argosy.wire import http
+
+PLACEHOLDER: Final = "{key}"
+REQUEST_TIMEOUT_S: Final = 600.0
+"""The client's own timeout is what ends a request."""
+_REJECTIONS: Final = (400, 401, 403, 404, 405, 411, 413, 414, 415, 422, 429)
+"""A 5xx status proves nothing, because a proxy may send it after the server has stored the value."""
+_ABSENT: Final = (404, 410)
+
+
+def build_workload(address: Address) -> Workload:
+    """Return the workload for a URL template such as `http://SERVICE:PORT/items/{key}`."""
+    if PLACEHOLDER not in address.path + address.query:
+        raise FaultError(f"--workload: the URL must contain {PLACEHOLDER}, as in http://shop/items/{PLACEHOLDER}")
+    client = http.StreamHttpClient()
+
+    async def connect(server: Server, _: Resolver) -> Connection:
+        return _Http(client, server, address)
+
+    return Workload(connect, address.host, address.port, 443 if address.scheme == "https" else 80, True)
+
+
+class _Http(Connection):
+    def __init__(self, client: http.HttpClient, server: Server, address: Address) -> None:
+        self._client = client
+        query = f"?{address.query}" if address.query else ""
+        self._template = f"{address.scheme}://{join_host_port(server.host, server.port)}{address.path}{query}"
+        self._headers = {"Host": address.host} if address.host else {}
+        if address.user:
+            credentials = base64.b64encode(f"{address.user}:{address.password}".encode()).decode()
+            self._headers["Authorization"] = f"Basic {credentials}"
+
+    async def write(self, key: str, value: int) -> None:
+        try:
+            response = await self._send("PUT", key, b"%d" % value)
+        except http.DialError as error:
+            raise Rejected(_describe(error)) from None
+        except http.HttpError as error:
+            raise ConnectionError(_describe(error)) from None
+        if not 200 <= response.status < 300:
+            raise (Rejected if response.status in _REJECTIONS else ConnectionError)(f"HTTP {response.status}")
+
+    async def read(self, key: str) -> Iterable[object]:
+        try:
+            response = await self._send("GET", key)
+        except http.HttpError as error:
+            raise ConnectionError(_describe(error)) from None
+        if response.status in _ABSENT:
+            return []
+        if not 200 <= response.status < 300:
+            raise ConnectionError(f"HTTP {response.status}")
+        return [response.body] if response.body.strip() else []
+
+    async def _send(self, method: str, key: str, body: bytes = b"") -> http.Response:
+        headers = {**self._headers, "Content-Type": "text/plain"} if body else self._headers
+        request = http.Request(method, self._template.replace(PLACEHOLDER, key), headers, body)
+        return await self._client.send(request, timeout_s=REQUEST_TIMEOUT_S)
+
+
+def _describe(error: http.HttpError) -> str:
+    """Describe a failure without its URL, so that equal failures can be counted together."""
+    return http.describe_connection_error(error).rpartition(": ")[2]

@@ -1,0 +1,68 @@
+"""The PostgreSQL workload, which inserts rows into a table of its own, each in its own transaction."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, Final
+
+from argosy.base.optional_dependencies import require_workload_extra
+from argosy.deploy.chaos.verdict.workloads.address import Address
+from argosy.deploy.chaos.verdict.workloads.base import Connection, Rejected, Resolver, Server, Workload
+
+_UNDEFINED_TABLE: Final = "42P01"
+_REJECTIONS: Final = ("25006", "40001", "40P01", "42501", _UNDEFINED_TABLE)
+"""The SQLSTATEs that prove a rollback: read-only server, serialization failure, deadlock, no privilege, no table."""
+
+
+def build_workload(address: Address) -> Workload:
+    """Return the workload for `postgres://USER:PASSWORD@SERVICE:PORT/DATABASE`."""
+    require_workload_extra("postgres", "asyncpg")
+
+    async def connect(server: Server, _: Resolver) -> Connection:
+        import asyncpg
+
+        link = await asyncpg.connect(
+            host=server.host,
+            port=server.port,
+            user=address.user or "postgres",
+            password=address.password or None,
+            database=address.name or None,
+            # asyncpg retries a cached statement that has become invalid, and PgBouncer does not support them.
+            statement_cache_size=0,
+        )
+        return _Postgres(link)
+
+    return Workload(connect, address.host, address.port, 5432)
+
+
+class _Postgres(Connection):
+    """Keys are generated names of letters, digits and underscores, so they are safe in a statement."""
+
+    def __init__(self, link: Any) -> None:
+        self._link = link
+
+    async def setup(self, key: str) -> None:
+        # A unique index would hide doubled writes.
+        await self._link.execute(f"CREATE TABLE IF NOT EXISTS {key} (value bigint)")
+
+    async def write(self, key: str, value: int) -> None:
+        try:
+            await self._link.execute(f"INSERT INTO {key} VALUES ({value:d})")  # noqa: S608
+        except Exception as error:
+            if getattr(error, "sqlstate", "") in _REJECTIONS:
+                raise Rejected(*error.args) from None
+            raise
+
+    async def read(self, key: str) -> Iterable[object]:
+        try:
+            return [row[0] for row in await self._link.fetch(f"SELECT value FROM {key}")]  # noqa: S608
+        except Exception as error:
+            if getattr(error, "sqlstate", "") == _UNDEFINED_TABLE:
+                return []
+            raise
+
+    async def cleanup(self, key: str) -> None:
+        await self._link.execute(f"DROP TABLE IF EXISTS {key}")
+
+    async def close(self) -> None:
+        self._link.terminate()

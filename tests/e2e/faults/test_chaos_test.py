@@ -1,0 +1,52 @@
+"""Run the worked example of the guide to `argosy chaos test`: a Redis that loses writes, and one that does not."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from argosy.testing import Cluster, CommandFailed
+from tests.root import ROOT
+
+GUIDE = ROOT / "docs/guides/testing/data-loss.md"
+
+
+@pytest.fixture(scope="module")
+def redis(cluster_kubectl: str) -> Iterator[Cluster]:
+    cluster = Cluster.start(nodes=1, stores=1, node_disk="2Gi", flags=("--no-uplink",), kubectl=cluster_kubectl)
+    try:
+        cluster.argosy("image from-packages", "redis:7", "redis-server", "--load", timeout_s=300)
+        cluster.kubectl("apply", "-f", str(ROOT / "deploy/examples/durability/redis.yaml"))
+        yield cluster
+    finally:
+        cluster.stop()
+
+
+def test_redis_without_fsync_loses_writes_in_the_power_cut(redis: Cluster, tmp_path: Path) -> None:
+    arguments, *_ = re.findall(r"^\$ argosy chaos test (statefulset/unsafe .*)", GUIDE.read_text(), re.MULTILINE)
+    report = tmp_path / "report.html"
+    with pytest.raises(CommandFailed, match="exit code 1\n") as failure:
+        redis.argosy("chaos test", *shlex.split(arguments), "--report", str(report), timeout_s=280)
+    failure.match(r"FAILED: \d+ acknowledged writes were lost")
+    failure.match(r"cut the power of node-1 .*; \d+ lost\n")
+    failure.match("Replay: argosy chaos test statefulset/unsafe")
+    assert 'id="first-lost"' in report.read_text()
+
+
+def test_redis_with_fsync_loses_nothing(redis: Cluster, tmp_path: Path) -> None:
+    result = redis.chaos.test(
+        "statefulset/safe",
+        workload="redis",
+        duration_s=20,
+        seed=1,
+        linearizable=True,
+        report=tmp_path / "report.html",
+    )
+    assert [fault.kind for fault in result.faults] == ["partition", "power-cut", "kill", "pause"]
+    assert result.downtime_s > 0 and result.read_from == ["safe-0"]
+    assert redis.exec("safe-0", "redis-cli", "dbsize").strip() == "0"
+    assert not redis.chaos.active() and not redis.kubectl("get", "podfaults", "-o", "name")

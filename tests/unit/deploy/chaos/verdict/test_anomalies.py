@@ -1,0 +1,61 @@
+"""Test which differences between a history and its final read are anomalies."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.deploy.chaos.verdict.anomalies import check_reads, check_writes, find_causes
+from argosy.deploy.chaos.verdict.result import ChaosTestResult, FaultRun, FinalRead
+from tests.unit.deploy.chaos.verdict.stores import read, write
+
+HISTORY = [write(1, 1, 2), write(2, 3, 4), write(3, 5, error="timed out"), write(4, 6, is_rejected=True)]
+
+
+@pytest.mark.parametrize(
+    ("final", "expected"),
+    [
+        (FinalRead({"a": [1, 2]}), {}),
+        (FinalRead({"a": [3, 2, 1]}), {}),
+        (FinalRead({"a": []}), {"lost": [1, 2]}),
+        (FinalRead({"a": [1, 2, 2, 3, 3]}), {"doubled": [2, 3]}),
+        (FinalRead({"a": [1, 2, 4]}), {"appeared": [4]}),
+        (FinalRead({"a": [1, "2x"]}), {"lost": [2], "unwritten": []}),
+        (FinalRead({"a": [1, 2], "b": [1, 2]}), {}),
+        (FinalRead({"a": [1, 2], "b": [1]}), {"lost": [2]}),
+        (FinalRead({"a": [2], "b": []}, is_current=False), {"lost": [1]}),
+    ],
+)
+def test_final_read_is_compared_with_what_clients_were_told(final: FinalRead, expected: dict) -> None:
+    found = check_writes(HISTORY, final)
+    assert {each.kind: [operation.value for operation in each.operations] for each in found} == expected
+
+
+def test_a_loss_on_some_pods_names_them() -> None:
+    (anomaly,) = check_writes(HISTORY, FinalRead({"a": [1, 2], "b": [1]}))
+    assert anomaly.text.startswith("1 acknowledged write was lost on b; the first is value 2")
+
+
+def test_a_loss_is_attributed_to_the_next_fault_that_took_effect() -> None:
+    faults = [FaultRun(1, "kill", "", 1, 2), FaultRun(2, "kill", "", 3, 4, "failed"), FaultRun(3, "kill", "", 5, 6)]
+    assert find_causes(faults, [write(1, 0.5), write(2, 2.5), write(3, 5.5), write(4, 9)]) == {1: 1, 3: 3}
+    assert find_causes(faults, [write(1, 0.5)], kept_after={1: 1}) == {3: 1}
+
+
+def passing_result() -> ChaosTestResult:
+    operations = [write(1, 1, 2), read([1], 3, 4)]
+    faults = [FaultRun(1, "kill", "", 1, 2)]
+    return ChaosTestResult("sts/db", "redis", 1, "argosy_1", operations=operations, faults=faults, read_from=["a"])
+
+
+@pytest.mark.parametrize("evidence", ["operations", "faults", "read_from"])
+def test_passing_needs_writes_faults_and_a_final_read(evidence: str) -> None:
+    result = passing_result()
+    assert result.exit_code == 0
+    setattr(result, evidence, [])
+    assert result.exit_code == 3
+
+
+@pytest.mark.parametrize(("budget", "exit_code"), [(3, 0), (2, 3)])
+def test_linearizability_is_inconclusive_beyond_its_budget(budget: int, exit_code: int) -> None:
+    check_reads(result := passing_result(), budget)
+    assert result.exit_code == exit_code

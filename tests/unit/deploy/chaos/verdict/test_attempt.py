@@ -1,0 +1,126 @@
+"""Test the verdicts of whole runs against an application in memory, and their reports."""
+
+from __future__ import annotations
+
+import contextlib
+import operator
+from collections.abc import Callable
+from types import SimpleNamespace
+
+import pytest
+
+from argosy.deploy.chaos.fault import Fault, FaultError
+from argosy.deploy.chaos.schedule import WRITER, Step
+from argosy.deploy.chaos.verdict import attempt, final_read, timeline
+from argosy.deploy.chaos.verdict.faults import ActiveFault
+from argosy.deploy.chaos.verdict.options import ChaosTestOptions
+from argosy.deploy.chaos.verdict.report import render_report
+from argosy.deploy.chaos.verdict.result import ChaosTestResult
+from argosy.recording.line_types import validate_line
+from argosy.sdk.loop_thread import LoopThread
+from tests.unit.deploy.chaos.verdict.stores import Store
+
+
+class Application(Store):
+    """A `Store` with the parts of the real `Application` that an attempt uses."""
+
+    def __init__(self) -> None:
+        super().__init__("db-0", "db-1")
+        self.primaries = {"db-1"}
+        self.events, self.silent_nodes, self.victims = [], [], []
+        self.stop = attempt.Interrupt()
+        self.is_ready = lambda _: True
+        self.pods_on = self.pod_cidrs_of = self.note_killed = lambda _: []
+        self.list_problems = self.is_in_backoff_after_kill = list
+        self.list_silent_nodes = lambda: self.silent_nodes
+
+    def pods(self) -> list[dict]:
+        return [{"metadata": {"name": name}, "spec": {"nodeName": "node-1"}} for name in self.data]
+
+    def run(
+        self,
+        fault: Callable[[], object],
+        heal: Callable[[], str] = str,
+        timeout_s: float = 60,
+        kinds: tuple = ("kill",),
+    ) -> ChaosTestResult:
+        def inject(_: Step, victims: object) -> ActiveFault:
+            self.victims += victims.names
+            bed.ask(fault)
+            return ActiveFault("hit <b>it</b>", heal)
+
+        options = ChaosTestOptions(["sts/db"], "", duration_s=1, rate=200, recovery_timeout_s=timeout_s)
+        result = ChaosTestResult("sts/db", "memory", 1, "argosy_1")
+        with contextlib.ExitStack() as stack:
+            stack.callback((loop := LoopThread()).stop)
+            bed = attempt.Testbed(
+                options, self.workload, self, SimpleNamespace(inject=inject), loop, self.stop, print
+            )
+            steps = [Step(0, 0, Fault(kind, (WRITER,), {"pick": 0})) for kind in kinds]
+            attempt.Attempt(bed, result).run(dict(enumerate(steps, 1)), len(steps))
+        return result
+
+
+@pytest.fixture
+def application(monkeypatch: pytest.MonkeyPatch) -> Application:
+    monkeypatch.setattr(attempt, "CATCH_UP_S", 1.0)
+    monkeypatch.setattr(final_read, "POLL_S", 0.01)
+    return Application()
+
+
+def test_a_safe_application_passes_and_its_keys_are_deleted(application: Application) -> None:
+    result = application.run(list)
+    assert result.exit_code == 0 and "PASSED" in str(result)
+    assert application.victims == ["db-1"]
+    assert not any(application.data.values())
+
+
+def test_lost_writes_fail_and_show_in_the_report_and_the_recording(application: Application) -> None:
+    result = application.run(lambda: [data.clear() for data in application.data.values()])
+    assert result.exit_code == 1 and result.faults[0].lost == len(result.lost) > 0
+    page = render_report(result)
+    assert 'href="#first-lost"' in page and 'id="first-lost"' in page and "<b>it" not in page
+    lines = list(timeline.build_lines(result))
+    assert any(line["name"].endswith(" lost") for line in lines)
+    for line in lines:
+        validate_line(line)
+
+
+@pytest.mark.parametrize(("silent_nodes", "exit_code"), [([], 1), (["node-1"], 3)])
+def test_a_target_that_never_recovers_fails_unless_its_node_is_to_blame(
+    application: Application, silent_nodes: list[str], exit_code: int
+) -> None:
+    application.silent_nodes = silent_nodes
+    result = application.run(lambda: application.down.update(application.data), timeout_s=1.5)
+    assert (result.exit_code, result.lost) == (exit_code, [])
+    assert "not known" in render_report(result)
+
+
+def test_a_loss_is_reported_even_if_a_later_fault_leaves_nothing_to_read(application: Application) -> None:
+    effects = iter(
+        [lambda: [each.clear() for each in application.data.values()], lambda: application.down.add("db-1")]
+    )
+    application.data.pop("db-0")
+    result = application.run(lambda: operator.call(next(effects)), timeout_s=1.5, kinds=("power-cut", "kill"))
+    assert [anomaly.kind for anomaly in result.anomalies] == ["lost", "unrecovered"]
+
+
+def test_a_fault_without_effect_is_inconclusive(application: Application) -> None:
+    def fail() -> None:
+        raise FaultError("no such pod")
+
+    for result in (application.run(fail), application.run(list, lambda: "it dropped no packet")):
+        assert result.exit_code == 3 and "fault 1 had no effect" in result.doubts[0]
+
+
+def test_a_workload_that_never_works_is_inconclusive_and_gets_no_fault(application: Application) -> None:
+    application.primaries = set()
+    result = application.run(list, timeout_s=0.1)
+    assert (result.exit_code, application.victims) == (3, [])
+    assert "even without faults" in str(result) and "read-only" in render_report(result)
+
+
+def test_ctrl_c_heals_and_still_reads(application: Application) -> None:
+    healed = []
+    result = application.run(application.stop.set, lambda: healed.append(True) or "")
+    assert healed and result.read_from and not result.anomalies
