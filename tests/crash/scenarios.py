@@ -50,6 +50,7 @@ NOT_SWEPT = {
     "store keep": "Its start state takes minutes to make. test_diverged_members.py kills it at each stage instead.",
     "chaos corrupt": "It damages the user's files on purpose, and keeps no state.",
     "chaos test": "It only injects faults that other commands also inject, and each of them expires by itself.",
+    "chaos power-cut": "It would stop the only etcd member. test_power_cut.py heals interrupted cuts instead.",
     "chaos probe": "It only sends requests to the user's pods.",
     **{
         f"chaos pod {effect}": "It creates one object, which `chaos status` lists and `chaos heal` deletes."
@@ -280,7 +281,6 @@ ALL = [
     fault("slow-disk etcd-1 --by 1ms"),
     fault("skew-clock scheduler-1 --by 1s"),
     fault("kill scheduler-1 --hold", undo=["chaos heal", await_healthy]),
-    fault("power-cut etcd-1", undo=["chaos heal", await_healthy]),
     Scenario("chaos restart scheduler-1", settle=await_replaced),
     Scenario(
         "chaos random --seed 1 --duration 3s --faults 1 --kinds loss --allow-quorum-loss",

@@ -147,6 +147,9 @@ def call_with_containerd(
     if not wait_until(
         lambda: attempt() or should_abort(), time_limits.step_timeout_s(CONTAINERD_TIMEOUT_S), SLOW_POLL_S
     ):
+        if os.path.exists(layout.hold_file(node)):
+            heal = f"argosy chaos heal {node}{cluster_name_flag(layout.name)}"
+            raise LaunchError(f"{node} is kept down by a fault; run `{heal}` first")
         raise LaunchError(
             f"{node}: containerd does not respond{problem}: {format_log_tail(layout.log_file(node + '/containerd'))}"
         )

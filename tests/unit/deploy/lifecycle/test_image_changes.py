@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.deploy.chaos.kinds import holds
 from argosy.deploy.images import archives, builtin, catalog, oci
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.lifecycle.image_loading import changes
@@ -216,3 +217,10 @@ def test_the_supervisor_undoes_an_interrupted_load_before_the_kubelet_starts(
 
     asyncio.run(boot())
     assert nodes.content(1) == {APP: "v1"}
+
+
+def test_a_node_that_a_fault_keeps_down_is_named(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(image_loading, "CONTAINERD_TIMEOUT_S", 0.01)
+    holds.hold(layout, ["node-1"])
+    with pytest.raises(image_loading.LaunchError, match="kept down by a fault; run `argosy chaos heal node-1"):
+        image_loading.call_with_containerd(layout, "node-1", print, lambda: False)
