@@ -16,6 +16,8 @@ DELETION_TOLERANCE_S: Final = 5.0
 """How long past an object's deletionTimestamp controllers and kubelets may take before the deletion counts as
 overdue.
 """
+NAMESPACE_DELAY_S: Final = 5.0
+"""How long the namespace controller waits before it empties a deleted namespace."""
 POD_STUCK_AFTER_S: Final = 30.0
 """After this long beyond its grace period a pod is stuck, even if no Event says why."""
 _LONG_ID: Final = re.compile(r"\b([0-9a-f]{12})[0-9a-f]{52}\b")
@@ -31,10 +33,10 @@ def is_deleting_on_schedule(snapshot: Snapshot, obj: JsonObject) -> bool:
     It becomes overdue `DELETION_TOLERANCE_S` after its deletionTimestamp. For a pod, that timestamp already includes
     the grace period.
     """
-    return (
-        meta.is_deleting(obj)
-        and snapshot.now < to_unix_seconds(meta.metadata(obj)["deletionTimestamp"]) + DELETION_TOLERANCE_S
-    )
+    if not meta.is_deleting(obj):
+        return False
+    tolerance_s = DELETION_TOLERANCE_S + (NAMESPACE_DELAY_S if object_kind(obj) == "Namespace" else 0.0)
+    return snapshot.now < to_unix_seconds(meta.metadata(obj)["deletionTimestamp"]) + tolerance_s
 
 
 def summarize_deletion(snapshot: Snapshot, obj: JsonObject) -> str:

@@ -131,3 +131,9 @@ def test_objects_that_are_older_than_a_test_come_last() -> None:
         "database.example.com/db",
         "deployment/web",
     ]
+
+
+@pytest.mark.parametrize(("age_s", "is_reported"), [(7, False), (12, True)])
+def test_deleted_namespace_gets_time_for_its_controllers_delay(age_s: int, is_reported: bool) -> None:
+    deleted = build_object("Namespace", "shop", metadata={"deletionTimestamp": timestamp_ago(age_s)})
+    assert bool(unwell(Snapshot([deleted], now=NOW))) is is_reported
