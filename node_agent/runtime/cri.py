@@ -188,10 +188,16 @@ class CriRuntime:
         try:
             await self.call("StartContainer", request, pb.StartContainerResponse, timeout_s=self.timeout_s)
         except rt.RuntimeFailure as failure:
-            if runc_rules.IMPOSSIBLE_COMMAND not in failure.message:
+            if failure.reason or not (cause := await self._planned_start_error(container_id)):
                 raise
-            status = await self.container_status(container_id)
-            raise rt.RuntimeFailure(status.annotations.get(rt.START_ERROR_ANNOTATION, failure.message)) from None
+            raise rt.RuntimeFailure(cause) from None
+
+    async def _planned_start_error(self, container_id: str) -> str:
+        """Return why `runc_rules` kept the container from starting, or "" if it did not or that is unknown."""
+        try:
+            return (await self.container_status(container_id)).annotations.get(rt.START_ERROR_ANNOTATION, "")
+        except rt.RuntimeFailure:
+            return ""
 
     @finish_despite_cancel
     async def update_container(self, container_id: str, resources: rt.Resources) -> None:

@@ -136,5 +136,7 @@ def test_nested_mounts_and_nul_bytes_behave_as_under_runc(cluster: Cluster, spac
         ended, cause = status["state"]["terminated"], cases[status["name"]][1]
         assert (ended["reason"], ended["exitCode"]) == (("StartError", 128) if cause else ("Completed", 0)), status
         assert cause in ended.get("message", "").lower()
+    events = ("events", "-n", space, f"--field-selector=involvedObject.name={handler},reason=Failed")
+    cluster.eventually(lambda: any(cases["nul"][1] in each["message"] for each in cluster.get(*events)["items"]))
     if handler == "runc":
         cluster.kubectl("delete", "runtimeclass", NAMESPACE)
