@@ -528,3 +528,15 @@ def test_two_containerd_patches_for_one_registry_are_merged() -> None:
     table = 'plugins."io.containerd.grpc.v1.cri".registry.configs."r.test"'
     auth, tls = f'[{table}.auth]\nusername = "me"\npassword = "p"\n', f"[{table}.tls]\ninsecure_skip_verify = true\n"
     assert read_registries(auth, tls) == read_registries(auth + tls) != read_registries(tls)
+
+
+@pytest.mark.parametrize("section", ["iptables", "nftables", "ipvs"])
+def test_kube_proxys_sync_periods_become_flags_unless_they_are_zero(section: str) -> None:
+    def flags(periods: str) -> list[str]:
+        patch = f"{{kind: KubeProxyConfiguration, {section}: {{{periods}}}}}"
+        return read(f"kubeadmConfigPatches: ['{patch}']").flag_values["flag"]
+
+    assert flags("minSyncPeriod: 0s, syncPeriod: 1m") == ["proxy:--sync-period-s=60"]
+    assert flags("minSyncPeriod: 1500ms") == ["proxy:--min-sync-period-s=1.5"]
+    with pytest.raises(ConfigFileError, match="minSyncPeriod"):
+        flags("minSyncPeriod: soon")
