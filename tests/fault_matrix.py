@@ -20,6 +20,7 @@ KUBECTL = f"kubectl -n {NAMESPACE}"
 PING = "ping -c1 -W1 $SERVER"
 FETCH = "timeout 2 wget -qO- http://$SERVER"
 WRITE = "timeout 2 sh -c 'head -c 8192 /dev/zero >>/data/file'"
+KERNEL_TIME = "echo >/data/now; stat -c%Y /data/now"
 DATA = {"volumePath": "/data"}
 OUTGOING = {"port": 80, "direction": "Egress"}
 
@@ -34,6 +35,8 @@ class Case(NamedTuple):
     """Whether the fault builds up only after the container has started."""
     is_peer: bool = False
     """Whether the pod is the fault's peer, with the server as the target."""
+    now: str = "date +%s"
+    """A command that prints the real time, even under the fault."""
 
 
 CASES = {
@@ -60,6 +63,13 @@ CASES = {
     "io-delay": Case({"ioDelay": {**DATA, "latency": "20s"}}, WRITE),
     "io-error": Case({"ioError": DATA}, WRITE),
     "disk-full": Case({"diskFull": DATA}, WRITE),
+    "io-mistake": Case({"ioMistake": DATA}, "printf x >/data/file; grep x /data/file"),
+    "io-attributes": Case({"ioAttributes": {**DATA, "attributes": {"ino": 0}}}, "test $(stat -c%i /data) != 0"),
+    "clock": Case(
+        {"clockSkew": {"offset": "1h"}},
+        f"real=$({KERNEL_TIME}); test $(date +%s) -lt $((real + 1800))",
+        now=KERNEL_TIME,
+    ),
     "http-delay": Case({"httpDelay": {**OUTGOING, "latency": "20s"}}, FETCH),
     "http-abort": Case({"httpAbort": OUTGOING}, FETCH),
     "http-status": Case({"httpReplace": {**OUTGOING, "stage": "Response", "status": 503}}, FETCH),
@@ -179,9 +189,9 @@ class Matrix:
     def _script(self, name: str, server: str) -> str:
         return f"""SERVER={server}; exec >>/log/{name}; trap exit TERM; echo 0 0 start
             while :; do
-              started=$(date +%s); outcome=held
+              started=$({CASES[name].now}); outcome=held
               if ({CASES[name].escapes}) >/dev/null 2>&1; then outcome=escaped; fi
-              echo $started $(date +%s) $outcome; sleep {self.interval_s}
+              echo $started $({CASES[name].now}) $outcome; sleep {self.interval_s}
             done"""
 
     def _create(self, *objects: dict) -> None:

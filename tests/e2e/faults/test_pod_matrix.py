@@ -18,7 +18,7 @@ from tests.e2e import commands
 from tests.e2e.machines import create_machines
 from tests.fault_matrix import CASES, DISTURBANCES, Matrix
 
-ONE_OF_EACH_MECHANISM = ("partition", "peer", "dns", "pause", "memory", "io-error", "http-abort")
+ONE_OF_EACH_MECHANISM = ("partition", "peer", "dns", "pause", "memory", "io-error", "clock", "http-abort")
 
 
 def shell(kubeconfig: Path, *prefix: str) -> Callable[[str], str]:
@@ -95,7 +95,8 @@ def test_faults_whose_workers_die_return_and_report_the_lapse(matrix: Matrix, re
     begun_s = time.time()
     matrix.kill_workers()
     lapsed = set(matrix.check())
-    assert {"dns", "memory", "io-error"} <= lapsed and lapsed.isdisjoint({"partition", "peer", "pause", "failure"})
+    assert {"dns", "memory", "io-error", "clock"} <= lapsed
+    assert lapsed.isdisjoint({"partition", "peer", "pause", "failure"})
     said = matrix.argosy(f"chaos status --name {matrix.cluster}")
     assert re.search(r"Warning: fault dns lapsed on fault-matrix/dns-0 at \S+Z for up to [\d.]+ s: ", said)
     with pytest.raises(pytest.fail.Exception, match="fault dns lapsed on fault-matrix/dns-0"):

@@ -111,6 +111,17 @@ def test_a_static_program_is_skewed_from_its_start(pod: Pod, finds_vdso: bool) -
     assert [round((int(each) - time.time()) / HOUR_S) for each in times] == [-1] * 4
 
 
+@pytest.mark.skipif(not shutil.which("gcc"), reason="needs gcc")
+def test_a_32_bit_program_runs_unskewed_with_a_warning(pod: Pod) -> None:
+    source = ".globl _start; _start: mov $1, %eax; mov $0, %ebx; int $0x80\n"
+    command = ["gcc", "-m32", "-static", "-nostdlib", "-xassembler", "-", "-o", pod.root / "old"]
+    subprocess.run(command, input=source, text=True, check=True)
+    if pod.run("os.system('./old')") != "0":
+        pytest.skip("this kernel runs no 32-bit programs")
+    assert (pod.apply(a=skew(1)), pod.run("os.system('./old')")) == ({}, "0")
+    assert "32-bit" in pod.apply(a=skew(1))["a"].warning
+
+
 def test_a_skew_and_a_volume_fault_come_and_go_under_one_tracer(pod: Pod) -> None:
     pod.apply(a=skew(1))
     tracer = pod.tracer
@@ -173,6 +184,18 @@ def test_another_architecture_is_named_and_volume_faults_still_work(pod: Pod, mo
     monkeypatch.setattr(stub, "MACHINE", "other")
     assert "clock skew is not supported on x86_64" in pod.apply(a=skew(1), b=EIO)["a"].error
     assert (hours_off(pod), pod.run(WRITE)) == (0, "EIO")
+
+
+def test_a_vdso_without_padding_gives_up_its_section_headers(pod: Pod, monkeypatch) -> None:
+    layout = vdso.load_layout()
+    used_bytes = len(layout.image.rstrip(b"\0"))
+    functions = dict(zip(stub.ENTRY_POINTS, layout.jumps, strict=True))
+    tight = vdso.build_layout(layout.image[:used_bytes], functions)
+    monkeypatch.setattr(vdso, "load_layout", lambda: tight)
+    assert pod.apply(a=skew(1)) == {}
+    assert hours_off(pod) == hours_off(pod, "os.popen('date +%s').read().strip()") == 1
+    pod.apply()
+    assert hours_off(pod) == 0
 
 
 def test_the_layout_keeps_endbr64_and_never_overwrites_code() -> None:
