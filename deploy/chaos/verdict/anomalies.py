@@ -75,7 +75,7 @@ def check_reads(result: ChaosTestResult, budget: int) -> None:
 def find_causes(
     faults: Sequence[FaultRun], operations: Iterable[ClientOperation], kept_after: Mapping[int, int] | None = None
 ) -> Counter[int]:
-    """Count the operations by the number of the first fault that took effect and ended after each began.
+    """Count the operations by the number of their likely cause, a fault that took effect and ended after them.
 
     `kept_after` has, by value, the last fault after which a write was still read. Only a later one can have lost it.
     """
@@ -84,5 +84,16 @@ def find_causes(
     causes: Counter[int] = Counter()
     for each in operations if effective else ():
         index = max(bisect_left(ends, each.begun_s), bisect_right(numbers, (kept_after or {}).get(each.value, 0)))
-        causes[numbers[min(index, len(numbers) - 1)]] += 1
+        causes[_choose_likeliest(effective[min(index, len(numbers) - 1) :], each).number] += 1
     return causes
+
+
+def _choose_likeliest(faults: Sequence[FaultRun], operation: ClientOperation) -> FaultRun:
+    """Choose among the faults up to the next read: a partition during the operation, or else one that hits disks."""
+    if faults[0].kind != "partition" or operation.ended_s < faults[0].begun_s:
+        for fault in faults:
+            if fault.kind in ("power-cut", "corrupt"):
+                return fault
+            if fault.was_checked:
+                break
+    return faults[0]

@@ -179,18 +179,19 @@ class Attempt:
                 return problem
             self._wait_for_pods(min(POD_PATIENCE_S, self._options.recovery_timeout_s))
             if index + 1 < len(steps) and not self._bed.stop.is_set():
-                self._look_for_losses(number)
+                self._look_for_losses(fault)
             ready_s = self._now_s()
         return self._wait_for_pods(self._options.recovery_timeout_s, steady_s=self._lead_s)
 
-    def _look_for_losses(self, number: int) -> None:
+    def _look_for_losses(self, fault: FaultRun) -> None:
         """Check which writes survived a fault, to blame the right one, and in case a later one prevents reads."""
         writes = [operation for operation in list(self._clients.operations) if operation.done]
         reader = FinalReader(self._clients, self._now_s, self._catch_up_s, self._catch_up_s / 2)
         if (found := self._bed.loop.run(reader.read_meanwhile())) is not None:
             self._earlier_losses = [each for each in anomalies.check_writes(writes, found) if each.kind == "lost"]
             lost = {write.value for each in self._earlier_losses for write in each.operations}
-            self._kept_after.update((write.value, number) for write in writes if write.value not in lost)
+            fault.was_checked = True
+            self._kept_after.update((write.value, fault.number) for write in writes if write.value not in lost)
 
     def _run_fault(self, number: int, step: Step) -> FaultRun:
         fault = FaultRun(number, step.fault.kind, describe_step(step), self._now_s())

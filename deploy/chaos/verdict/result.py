@@ -37,6 +37,8 @@ class FaultRun(msgspec.Struct):
     """The length of the outages that ended between its start and the next fault's."""
     time_to_recover_s: float | None = None
     """How long after healing writes were acknowledged again, or None if they never were."""
+    was_checked: bool = False
+    """Whether everything could be read back before the next fault."""
     lost: int = 0
     """How many lost writes it is the likely cause of."""
 

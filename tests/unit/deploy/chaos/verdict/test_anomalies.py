@@ -41,6 +41,17 @@ def test_a_loss_is_attributed_to_the_next_fault_that_took_effect() -> None:
     assert find_causes(faults, [write(1, 0.5)], kept_after={1: 1}) == {3: 1}
 
 
+@pytest.mark.parametrize(
+    ("kind", "was_checked", "causes"),
+    [("pause", True, {1: 2}), ("pause", False, {2: 2}), ("partition", False, {1: 1, 2: 1})],
+)
+def test_without_a_read_in_between_a_power_cut_is_the_likelier_cause(
+    kind: str, was_checked: bool, causes: dict
+) -> None:
+    faults = [FaultRun(1, kind, "", 2, 4, was_checked=was_checked), FaultRun(2, "power-cut", "", 5, 6)]
+    assert find_causes(faults, [write(1, 1, 1), write(2, 3, 3)]) == causes
+
+
 def passing_result() -> ChaosTestResult:
     operations = [write(1, 1, 2), read([1], 3, 4)]
     faults = [FaultRun(1, "kill", "", 1, 2)]
