@@ -64,7 +64,7 @@ def test_the_package_has_an_upper_bound(package: str) -> None:
         *project["dependencies"],
         *(text for some in project["optional-dependencies"].values() for text in some),
     ]
-    (requirement,) = (text for text in required if re.match(rf"{package}[<>=]", text))
+    (requirement,) = {text for text in required if re.match(rf"{package}[<>=]", text)}  # Extras may repeat it.
     assert re.search("<|==", requirement.partition(";")[0])
 
 
