@@ -2,9 +2,11 @@
 
 from pathlib import Path
 
+import pytest
+
 from tests.peers.answers import Response
 from tests.peers.writes.differences import compare
-from tests.peers.writes.known import KNOWN, find_known
+from tests.peers.writes.known import KNOWN, find_consequence, find_known
 
 
 def invalid(*fields):
@@ -44,13 +46,24 @@ def test_only_the_pods_own_empty_resources_explain_its_qos_class() -> None:
     assert not find_known(line + '{"spec": {"containers": [{"name": "a", "resources": {}}]}}')
 
 
-def test_only_an_invalid_spec_explains_a_pdbs_rejected_finalizers() -> None:
-    line = "1.33 PodDisruptionBudget create/ 422|422 only Argosy rejects metadata.finalizers = Invalid value <- "
-    assert find_known(line + '{"spec": {"minAvailable": "web"}}')
-    assert not find_known(line + '{"spec": {"minAvailable": "50%"}}')
+@pytest.mark.parametrize(
+    ("difference", "consequence"),
+    [
+        ("Pod create/ 201|422 only upstream rejects spec.a", "accepts"),
+        ("TokenReview create/ 201|400", "accepts"),
+        ("Pod create/ object .spec.a", "stores"),
+        ("Pod create/ 400|201", "stricter"),
+        ("Pod apply/ object .metadata.managedFields.applier", "ownership"),
+        ("TokenReview create/ object .status.user", "reviews"),
+        ("Pod create/ 422|500", "code"),
+        ("Pod create/ 422|422 only upstream rejects spec.a", "errors"),
+    ],
+)
+def test_a_difference_has_one_consequence(difference: str, consequence: str) -> None:
+    assert find_consequence(f"1.34 {difference} = a | b <- {{}}") == consequence
 
 
-def test_only_an_allocation_error_explains_a_services_other_rejected_fields() -> None:
-    line = '1.34 Service strategic/ 422|422 only Argosy rejects spec.ports = ports: Required <- {"nodePort": 1}'
-    assert find_known(line, "spec.ports[0].nodePort: Invalid value: 1: provided port is not in the valid range")
-    assert not find_known(line, 'spec.type: Unsupported value: "Other"')
+def test_an_entry_excuses_only_its_own_consequence() -> None:
+    line = "1.34 Secret create/ 400|{} = cannot unmarshal array into Go struct field Secret.data | <- {{}}"
+    assert find_known(line.format(201)).consequence == "stricter"
+    assert not find_known(line.format(500))

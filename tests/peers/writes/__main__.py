@@ -1,7 +1,8 @@
 """`python -m tests.peers.writes KUBE_APISERVER` compares generated writes of every built-in kind with upstream.
 
 It records kube-apiserver's responses and then sends the same requests to Argosy, which emulates that version. `etcd`
-must be on PATH. The exit code is 1 if there is a difference that known.yaml does not list.
+must be on PATH. The exit code is 1 if there is a difference that known.yaml does not list, unless both servers
+reject the request with the same status code.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ import tempfile
 from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 
-from tests.peers.answers import Response, message
+from tests.peers.answers import Response
 from tests.peers.comparison import Server
 from tests.peers.writes import servers
 from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
 from tests.peers.writes.differences import compare, list_leaves
-from tests.peers.writes.known import KnownDifference, find_known
+from tests.peers.writes.known import Consequence, KnownDifference, find_consequence, find_known
 from tests.termination import interrupt_on_termination
 
 EMPTY_VALUES_SHARE = 0.25
@@ -70,12 +71,13 @@ def read_cases(path: Path) -> Iterator[Case]:
 class Report:
     """Replays cases on Argosy, prints each unlisted difference, and counts the requests by outcome."""
 
-    def __init__(self, version: str) -> None:
+    def __init__(self, version: str, *, is_verbose: bool = False) -> None:
         self._version = version
+        self._is_verbose = is_verbose
         self._kinds: set[str] = set()
         self._statuses: collections.Counter[int] = collections.Counter()
         self._listed: collections.Counter[str] = collections.Counter()
-        self.outcomes = collections.Counter({"same": 0, "listed": 0, "unlisted": 0, "skipped": 0})
+        self.outcomes = collections.Counter({"same": 0, "listed": 0, "other errors": 0, "unlisted": 0, "skipped": 0})
 
     async def replay(self, server: Server, case: Case) -> None:
         """Replay a case until only one server accepts a write, after which the stored objects are not comparable."""
@@ -93,23 +95,30 @@ class Report:
         """Count one response. `lasting` has the stored fields that already differ for a listed reason."""
         step = case.steps[index]
         listed = set()
-        is_unlisted = False
+        outcomes = set()
         theirs = Response(step.status, (), step.response)
         for difference in compare(response, theirs):
             request = f"{self._version} {case.kind} {step.verb}/{step.subresource}"
             line = f"{request} {difference.place} = {difference.text} <- {json.dumps(step.body)}".replace("\n", " ")
             leaves = list_leaves(difference)
             inherited = lasting[leaves[0]] if lasting.keys() >= set(leaves) else lasting.get(difference.place)
-            if known := inherited or find_known(line, message(theirs)):
+            consequence = find_consequence(line)
+            if consequence is Consequence.ERRORS:
+                outcome = "other errors"
+            elif known := inherited or find_known(line):
                 if difference.place.startswith("object") and step.verb != "dry-run":
                     lasting |= dict.fromkeys((difference.place, *leaves), known)
-                listed.add(known.documented)
+                listed.add(f"{known.consequence}: {known.documented}")
+                outcome = "listed"
             else:
-                is_unlisted = True
-                print(f"{case.id}:{index} {line}", flush=True)
+                outcome = "unlisted"
+            outcomes.add(outcome)
+            if outcome == "unlisted" or self._is_verbose:
+                print(f"{case.id}:{index} [{outcome}, {consequence}] {line}", flush=True)
         self._statuses[step.status] += 1
         self._listed.update(listed)
-        self.outcomes["unlisted" if is_unlisted else "listed" if listed else "same"] += 1
+        worst = next((name for name in ("unlisted", "listed", "other errors") if name in outcomes), "same")
+        self.outcomes[worst] += 1
 
     def print_summary(self) -> None:
         print(f"\nCompared {self._statuses.total()} requests for {len(self._kinds)} kinds with {self._version}.")
@@ -125,7 +134,7 @@ async def run(options: argparse.Namespace, directory: Path) -> int:
     if not path.exists():
         async with servers.serve([options.program]) as peer:
             await record(generate_cases(peer, options.seed, options.requests, options.kinds), path)
-    report = Report(version)
+    report = Report(version, is_verbose=options.verbose)
     async with servers.serve(servers.argosy_command(version)) as server:
         for case in read_cases(path):
             if not options.only or {case.id, case.kind} & {*options.only}:
@@ -145,6 +154,7 @@ def main() -> int:
     parser.add_argument("--recordings", type=Path, help="directory that caches upstream's responses")
     parser.add_argument("--kinds", nargs="+", default=(), metavar="KIND", help="generate only these kinds' requests")
     parser.add_argument("--only", nargs="+", metavar="NAME", help="replay only these kinds or case IDs")
+    parser.add_argument("--verbose", action="store_true", help="also print the differences that do not fail the run")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:
         return asyncio.run(run(options, options.recordings or Path(directory)))
