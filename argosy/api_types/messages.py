@@ -51,7 +51,9 @@ TABLE_BY_API_VERSION = {
     "rbac.authorization.k8s.io/v1": "rbac",
     "resource.k8s.io/v1": "resource",
     "scheduling.k8s.io/v1": "scheduling",
+    "scheduling.k8s.io/v1alpha3": "scheduling_v1alpha3",  # It is not served, but a Job embeds some of its types.
     "storage.k8s.io/v1": "storage",
+    "storagemigration.k8s.io/v1": "storagemigration",
 }
 """The name of the module in `tables` for each apiVersion."""
 
@@ -139,7 +141,8 @@ def load_table(name: str) -> dict[str, Message]:
     """Return the messages of one table, keyed by unqualified name. Raises KeyError if the table is unknown."""
     if name not in TABLE_BY_API_VERSION.values():
         raise KeyError(name)
-    text: str = importlib.import_module(f"argosy.api_types.tables.{name}").MESSAGES
+    module = f"machinery.{name}" if name in _TABLE_BY_OTHER_PACKAGE.values() else name
+    text: str = importlib.import_module(f"argosy.api_types.tables.{module}").MESSAGES
     messages: dict[str, Message] = {}
     current: Message | None = None
     for line in text.splitlines():

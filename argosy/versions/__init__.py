@@ -8,7 +8,6 @@ which precedes the flags.
 from __future__ import annotations
 
 from argosy.versions.feature_set import (
-    DEFAULT_VERSION,
     FeatureSet,
     gate_problem,
     is_known_gate,
@@ -16,7 +15,7 @@ from argosy.versions.feature_set import (
     parse_version,
 )
 from argosy.versions.releases import RELEASE
-from argosy.versions.table import VERSIONS
+from argosy.versions.table import DEFAULT_VERSION, VERSIONS
 
 __all__ = (
     "DEFAULT_VERSION",

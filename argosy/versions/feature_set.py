@@ -4,13 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import Final
 
 from argosy.base import booleans
 from argosy.versions.releases import RELEASE, RELEASE_CHANGES, changes_after
-from argosy.versions.table import CHANGES, FIELDS, FIXED_GATES, GATES, RESOURCES, VERSIONS
-
-DEFAULT_VERSION: Final = VERSIONS[-1]
+from argosy.versions.table import (
+    CHANGES,
+    DEFAULT_VERSION,
+    FIELDS,
+    FIXED_GATES,
+    GATES,
+    REMOVED_FIELDS,
+    RESOURCES,
+    VERSIONS,
+)
 
 
 class FeatureSet:
@@ -43,7 +49,8 @@ class FeatureSet:
         self.enabled |= {name: self._resolve(name, kept | settings) for name in GATES}
         self.unserved_resources = _added_after(RESOURCES, self.version)
         """The built-in resources that this version lacks, as PLURAL.GROUP."""
-        self.unknown_fields = _added_after(FIELDS, self.version)
+        removed_fields = REMOVED_FIELDS.keys() - _added_after(REMOVED_FIELDS, self.version)
+        self.unknown_fields = _added_after(FIELDS, self.version).union(removed_fields)
         """The fields that this version's schema lacks, as TYPE.FIELD."""
 
     def serves(self, group: str, plural: str) -> bool:

@@ -11,7 +11,9 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-VERSIONS: Final = ("1.33", "1.34", "1.35", "1.36")
+VERSIONS: Final = ("1.33", "1.34", "1.35", "1.36", "1.37")
+DEFAULT_VERSION: Final = "1.36"
+"""The version of a new cluster. It is the newest one whose conformance suite Argosy has passed."""
 
 
 class Gate(NamedTuple):
@@ -28,161 +30,165 @@ class Gate(NamedTuple):
 
 
 GATES: Final = {
-    "APIServerTracing": Gate("on ON ON ON"),
-    "AggregatedDiscoveryRemoveBetaType": Gate("on on ON ON"),
-    "AuthorizePodWebsocketUpgradeCreatePermission": Gate("- - on on"),
+    "APIServerTracing": Gate("on ON ON ON ON"),
+    "AggregatedDiscoveryRemoveBetaType": Gate("on on ON ON ON"),
+    "AuthorizePodWebsocketUpgradeCreatePermission": Gate("- - on on on"),
     "CRDObservedGenerationTracking": Gate(
-        "- - off on",
+        "- - off on on",
         fields="CustomResourceDefinition.status.observedGeneration "
         "CustomResourceDefinition.status.conditions.*.observedGeneration",
     ),
-    "CSIServiceAccountTokenSecrets": Gate("- - on ON", fields="CSIDriver.spec.serviceAccountTokenInSecrets"),
-    "ClearingNominatedNodeNameAfterBinding": Gate("- off on on"),
+    "CSIServiceAccountTokenSecrets": Gate("- - on ON ON", fields="CSIDriver.spec.serviceAccountTokenInSecrets"),
+    "ClearingNominatedNodeNameAfterBinding": Gate("- off on on on"),
     "ClusterTrustBundleProjection": Gate(
-        "off off off off", fields="PodSpec.volumes.*.projected.sources.*.clusterTrustBundle", is_implemented=False
+        "off off off off off", fields="PodSpec.volumes.*.projected.sources.*.clusterTrustBundle", is_implemented=False
     ),
-    "ComponentFlagz": Gate("off off off on"),
-    "ComponentStatusz": Gate("off off off on"),
-    "ConstrainedImpersonation": Gate("- - off on"),
-    "ContainerCheckpoint": Gate("on on on on"),
-    "ContainerRestartRules": Gate("- off on on", fields="Container.restartPolicyRules"),
-    "ContainerStopSignals": Gate("off off off off", fields="Container.lifecycle.stopSignal", is_implemented=False),
-    "CustomCPUCFSQuotaPeriod": Gate("off off off on"),
+    "ComponentFlagz": Gate("off off off on on"),
+    "ComponentStatusz": Gate("off off off on on"),
+    "ConstrainedImpersonation": Gate("- - off on on"),
+    "ContainerCheckpoint": Gate("on on on on on"),
+    "ContainerRestartRules": Gate("- off on on on", fields="Container.restartPolicyRules"),
+    "ContainerStopSignals": Gate(
+        "off off off off off", fields="Container.lifecycle.stopSignal", is_implemented=False
+    ),
+    "CustomCPUCFSQuotaPeriod": Gate("off off off on on"),
     "DRAAdminAccess": Gate(
-        "off on on ON",
+        "off on on ON ON",
         fields="DeviceClaim.requests.*.exactly.adminAccess DeviceResult.adminAccess",
         needs="DynamicResourceAllocation",
     ),
     "DRAConsumableCapacity": Gate(
-        "- off off on",
+        "- off off on on",
         fields="Device.allowMultipleAllocations Device.capacity.*.requestPolicy "
         "DeviceClaim.constraints.*.distinctAttribute DeviceRequest.capacity DeviceResult.consumedCapacity "
         "DeviceResult.shareID ResourceClaim.status.devices.*.shareID",
         needs="DynamicResourceAllocation",
     ),
     "DRADeviceBindingConditions": Gate(
-        "- off off on",
+        "- off off on on",
         fields="Device.bindingConditions Device.bindingFailureConditions Device.bindsToNode "
         "DeviceResult.bindingConditions DeviceResult.bindingFailureConditions "
         "ResourceClaim.status.allocation.allocationTimestamp",
         needs="DynamicResourceAllocation DRAResourceClaimDeviceStatus",
     ),
     "DRADeviceTaints": Gate(
-        "off off off on", fields="Device.taints DeviceRequest.tolerations", needs="DynamicResourceAllocation"
+        "off off off on on", fields="Device.taints DeviceRequest.tolerations", needs="DynamicResourceAllocation"
     ),
     "DRAExtendedResource": Gate(
-        "- off off on",
+        "- off off on on",
         fields="DeviceClass.spec.extendedResourceName Pod.status.extendedResourceClaimStatus",
         needs="DynamicResourceAllocation",
     ),
     "DRAListTypeAttributes": Gate(
-        "- - - off",
+        "- - - off off",
         fields="Device.attributes.*.bools Device.attributes.*.ints Device.attributes.*.strings "
         "Device.attributes.*.versions",
         is_implemented=False,
     ),
     "DRANodeAllocatableResources": Gate(
-        "- - - off",
+        "- - - off off",
         fields="Pod.status.nodeAllocatableResourceClaimStatuses Device.nodeAllocatableResourceMappings",
         is_implemented=False,
     ),
     "DRAPartitionableDevices": Gate(
-        "off off off on",
+        "off off off on on",
         fields="Device.allNodes Device.consumesCounters Device.nodeName Device.nodeSelector "
         "ResourceSlice.spec.perDeviceNodeSelection ResourceSlice.spec.sharedCounters",
         needs="DynamicResourceAllocation",
     ),
     "DRAPrioritizedList": Gate(
-        "off on on on", fields="DeviceClaim.requests.*.firstAvailable", needs="DynamicResourceAllocation"
+        "off on on on on", fields="DeviceClaim.requests.*.firstAvailable", needs="DynamicResourceAllocation"
     ),
-    "DRAResourceClaimDeviceStatus": Gate("on on on on", fields="ResourceClaim.status.devices"),
-    "DRAResourceClaimGranularStatusAuthorization": Gate("- - - on", needs="DRAResourceClaimDeviceStatus"),
+    "DRAResourceClaimDeviceStatus": Gate("on on on on on", fields="ResourceClaim.status.devices"),
+    "DRAResourceClaimGranularStatusAuthorization": Gate("- - - on on", needs="DRAResourceClaimDeviceStatus"),
     "DeploymentReplicaSetTerminatingReplicas": Gate(
-        "off off on on", fields="Deployment.status.terminatingReplicas ReplicaSet.status.terminatingReplicas"
+        "off off on on on", fields="Deployment.status.terminatingReplicas ReplicaSet.status.terminatingReplicas"
     ),
     "DynamicResourceAllocation": Gate(
-        "off on ON ON",
+        "off on ON ON ON",
         fields="Container.resources.claims Pod.status.resourceClaimStatuses PodSpec.resourceClaims",
         resource="resourceclaims.resource.k8s.io",
     ),
-    "EnvFiles": Gate("- off on on", fields="Container.env.*.valueFrom.fileKeyRef"),
-    "ExtendWebSocketsToKubelet": Gate("- - - on", needs="NodeDeclaredFeatures"),
-    "ExternalServiceAccountTokenSigner": Gate("off on on ON"),
-    "GenericWorkload": Gate("- - off off", fields="PodSpec.schedulingGroup", is_implemented=False),
+    "EnvFiles": Gate("- off on on on", fields="Container.env.*.valueFrom.fileKeyRef"),
+    "ExtendWebSocketsToKubelet": Gate("- - - on on", needs="NodeDeclaredFeatures"),
+    "ExternalServiceAccountTokenSigner": Gate("off on on ON ON"),
+    "GenericWorkload": Gate("- - off off off", fields="PodSpec.schedulingGroup", is_implemented=False),
     "HPAConfigurableTolerance": Gate(
-        "off off on on",
+        "off off on on on",
         fields="HorizontalPodAutoscaler.spec.behavior.scaleDown.tolerance "
         "HorizontalPodAutoscaler.spec.behavior.scaleUp.tolerance",
     ),
-    "HostnameOverride": Gate("- off on on", fields="PodSpec.hostnameOverride"),
-    "ImageVolume": Gate("off off on ON", fields="PodSpec.volumes.*.image"),
+    "HostnameOverride": Gate("- off on on on", fields="PodSpec.hostnameOverride"),
+    "ImageVolume": Gate("off off on ON ON", fields="PodSpec.volumes.*.image"),
     "ImageVolumeWithDigest": Gate(
-        "- - - off", fields="ContainerStatus.volumeMounts.*.volumeStatus", is_implemented=False
+        "- - - off off", fields="ContainerStatus.volumeMounts.*.volumeStatus", is_implemented=False
     ),
     "InPlacePodLevelResourcesVerticalScaling": Gate(
-        "- - off on",
+        "- - off on on",
         fields="Pod.status.allocatedResources Pod.status.resources",
         needs="NodeDeclaredFeatures PodLevelResources",
     ),
     "InPlacePodVerticalScaling": Gate(
-        "on on ON ON", fields="Container.resizePolicy ContainerStatus.allocatedResources ContainerStatus.resources"
+        "on on ON ON ON", fields="Container.resizePolicy ContainerStatus.allocatedResources ContainerStatus.resources"
     ),
-    "InPlacePodVerticalScalingInitContainers": Gate("- - - on", needs="NodeDeclaredFeatures"),
-    "JobManagedBy": Gate("on on ON ON", fields="Job.spec.managedBy"),
-    "KubeletCrashLoopBackOffMax": Gate("off off on on"),
-    "KubeletEnsureSecretPulledImages": Gate("off off on on"),
-    "KubeletPSI": Gate("off on on ON"),
-    "KubeletPodResourcesDynamicResources": Gate("off on on ON"),
-    "KubeletPodResourcesGet": Gate("off on on ON"),
-    "KubeletServiceAccountTokenForCredentialProviders": Gate("off on on on"),
-    "KubeletTracing": Gate("on ON ON ON"),
+    "InPlacePodVerticalScalingInitContainers": Gate("- - - on on", needs="NodeDeclaredFeatures"),
+    "JobManagedBy": Gate("on on ON ON ON", fields="Job.spec.managedBy"),
+    "KubeletCrashLoopBackOffMax": Gate("off off on on on"),
+    "KubeletEnsureSecretPulledImages": Gate("off off on on on"),
+    "KubeletPSI": Gate("off on on ON ON"),
+    "KubeletPodResourcesDynamicResources": Gate("off on on ON ON"),
+    "KubeletPodResourcesGet": Gate("off on on ON ON"),
+    "KubeletServiceAccountTokenForCredentialProviders": Gate("off on on on on"),
+    "KubeletTracing": Gate("on ON ON ON ON"),
     "MatchLabelKeysInPodTopologySpread": Gate(
-        "on on on on", fields="PodSpec.topologySpreadConstraints.*.matchLabelKeys"
+        "on on on on on", fields="PodSpec.topologySpreadConstraints.*.matchLabelKeys"
     ),
-    "MatchLabelKeysInPodTopologySpreadSelectorMerge": Gate("- on on on", needs="MatchLabelKeysInPodTopologySpread"),
+    "MatchLabelKeysInPodTopologySpreadSelectorMerge": Gate(
+        "- on on on on", needs="MatchLabelKeysInPodTopologySpread"
+    ),
     "MaxUnavailableStatefulSet": Gate(
-        "off off off off", fields="StatefulSet.spec.updateStrategy.rollingUpdate.maxUnavailable"
+        "off off off off off", fields="StatefulSet.spec.updateStrategy.rollingUpdate.maxUnavailable"
     ),
     "MutableCSINodeAllocatableCount": Gate(
-        "off off on ON",
+        "off off on ON ON",
         fields="CSIDriver.spec.nodeAllocatableUpdatePeriodSeconds VolumeAttachment.status.attachError.errorCode "
         "VolumeAttachment.status.detachError.errorCode",
     ),
-    "MutablePodResourcesForSuspendedJobs": Gate("- - off on"),
-    "MutableSchedulingDirectivesForSuspendedJobs": Gate("- - off on"),
+    "MutablePodResourcesForSuspendedJobs": Gate("- - off on on"),
+    "MutableSchedulingDirectivesForSuspendedJobs": Gate("- - off on on"),
     "MutatingAdmissionPolicy": Gate(
-        "off off off on", resource="mutatingadmissionpolicies.admissionregistration.k8s.io"
+        "off off off on on", resource="mutatingadmissionpolicies.admissionregistration.k8s.io"
     ),
-    "NodeDeclaredFeatures": Gate("- - off on", fields="Node.status.declaredFeatures"),
-    "NodeLogQuery": Gate("off off off ON"),
+    "NodeDeclaredFeatures": Gate("- - off on on", fields="Node.status.declaredFeatures"),
+    "NodeLogQuery": Gate("off off off ON ON"),
     "PodCertificateRequest": Gate(
-        "- off off off", fields="PodSpec.volumes.*.projected.sources.*.podCertificate", is_implemented=False
+        "- off off off off", fields="PodSpec.volumes.*.projected.sources.*.podCertificate", is_implemented=False
     ),
-    "PodLevelResources": Gate("off on on on", fields="PodSpec.resources"),
-    "PodLogsQuerySplitStreams": Gate("off off off off"),
+    "PodLevelResources": Gate("off on on on on", fields="PodSpec.resources"),
+    "PodLogsQuerySplitStreams": Gate("off off off off off"),
     "PodObservedGenerationTracking": Gate(
-        "off on ON ON", fields="Pod.status.conditions.*.observedGeneration Pod.status.observedGeneration"
+        "off on ON ON ON", fields="Pod.status.conditions.*.observedGeneration Pod.status.observedGeneration"
     ),
-    "PodTopologyLabelsAdmission": Gate("off off on on"),
-    "PreferSameTrafficDistribution": Gate("off on ON ON", fields="EndpointSlice.endpoints.*.hints.forNodes"),
-    "PreventStaticPodAPIReferences": Gate("- on on on"),
-    "RelaxedServiceNameValidation": Gate("- off off on"),
-    "ReloadKubeletClientCAFile": Gate("- - - on"),
-    "ResourceHealthStatus": Gate("off off off on", fields="ContainerStatus.allocatedResourcesStatus"),
+    "PodTopologyLabelsAdmission": Gate("off off on on on"),
+    "PreferSameTrafficDistribution": Gate("off on ON ON ON", fields="EndpointSlice.endpoints.*.hints.forNodes"),
+    "PreventStaticPodAPIReferences": Gate("- on on on on"),
+    "RelaxedServiceNameValidation": Gate("- off off on on"),
+    "ReloadKubeletClientCAFile": Gate("- - - on on"),
+    "ResourceHealthStatus": Gate("off off off on on", fields="ContainerStatus.allocatedResourcesStatus"),
     "ResourceHealthStatusMessage": Gate(
-        "- - - on",
+        "- - - on on",
         fields="ContainerStatus.allocatedResourcesStatus.*.resources.*.message",
         needs="ResourceHealthStatus",
     ),
-    "RestartAllContainersOnContainerExits": Gate("- - off on", needs="ContainerRestartRules NodeDeclaredFeatures"),
-    "SELinuxChangePolicy": Gate("on on on ON", fields="PodSpec.securityContext.seLinuxChangePolicy"),
-    "ServiceCIDRStatusFieldWiping": Gate("- - - on"),
-    "SizeBasedListCostEstimate": Gate("- on on on"),
-    "StrictIPCIDRValidation": Gate("off off off on"),
-    "TokenRequestServiceAccountUIDValidation": Gate("- on on on"),
-    "UserNamespacesSupport": Gate("on on on ON", fields="PodSpec.hostUsers"),
+    "RestartAllContainersOnContainerExits": Gate("- - off on on", needs="ContainerRestartRules NodeDeclaredFeatures"),
+    "SELinuxChangePolicy": Gate("on on on ON ON", fields="PodSpec.securityContext.seLinuxChangePolicy"),
+    "ServiceCIDRStatusFieldWiping": Gate("- - - on on"),
+    "SizeBasedListCostEstimate": Gate("- on on on on"),
+    "StrictIPCIDRValidation": Gate("off off off on on"),
+    "TokenRequestServiceAccountUIDValidation": Gate("- on on on on"),
+    "UserNamespacesSupport": Gate("on on on ON ON", fields="PodSpec.hostUsers"),
     "VolumeAttributesClass": Gate(
-        "off on on ON",
+        "off on on ON ON",
         fields="PersistentVolume.spec.volumeAttributesClassName "
         "PersistentVolumeClaim.spec.volumeAttributesClassName "
         "PersistentVolumeClaim.status.currentVolumeAttributesClassName "
@@ -190,34 +196,36 @@ GATES: Final = {
         resource="volumeattributesclasses.storage.k8s.io",
     ),
     "VolumeLimitScaling": Gate(
-        "- - off off", fields="CSIDriver.spec.preventPodSchedulingIfMissing", is_implemented=False
+        "- - off off off", fields="CSIDriver.spec.preventPodSchedulingIfMissing", is_implemented=False
     ),
-    "WatchList": Gate("off on on on"),
+    "WatchList": Gate("off on on on on"),
 }
 
 FIXED_GATES: Final = {
-    "- - - off": "CRIListStreaming ControllerManagerReleaseLeaderElectionLockOnExit DRAResourcePoolStatus "
+    "- - off off on": "DRADeviceTaintRules",
+    "off off off off on": "ClusterTrustBundle StorageVersionMigrator",
+    "- - - off off": "CRIListStreaming ControllerManagerReleaseLeaderElectionLockOnExit DRAResourcePoolStatus "
     "DRAWorkloadResourceClaims ManifestBasedAdmissionControlConfig NativeHistograms "
     "PersistentVolumeClaimUnusedSinceTime PodLevelResourceManagers PodsAPI ShardedListAndWatch "
     "TopologyAwareWorkloadScheduling WorkloadAwarePreemption WorkloadWithJob",
-    "- - - on": "AllowServiceExternalIPs AtomicFIFO ClientsAllowCARotation ClientsAllowTLSCacheGC "
+    "- - - on on": "AllowServiceExternalIPs AtomicFIFO ClientsAllowCARotation ClientsAllowTLSCacheGC "
     "DeclarativeValidationBeta PLEGOnDemandRelist "
     "StaleControllerConsistencyDaemonSet "
     "StaleControllerConsistencyJob StaleControllerConsistencyReplicaSet "
     "StaleControllerConsistencyStatefulSet UnlockWhileProcessingFIFO",
-    "- - off off": "ChangeContainerStatusOnKubeletRestart CloudControllerManagerWatchBasedRoutesReconciliation "
-    "DRADeviceTaintRules GangScheduling MutablePVNodeAffinity "
+    "- - off off off": "ChangeContainerStatusOnKubeletRestart CloudControllerManagerWatchBasedRoutesReconciliation "
+    "GangScheduling MutablePVNodeAffinity "
     "TaintTolerationComparisonOperators UserNamespacesHostNetworkSupport",
-    "- - on on": "InOrderInformersBatchProcess OpportunisticBatching "
+    "- - on on on": "InOrderInformersBatchProcess OpportunisticBatching "
     "StructuredAuthenticationConfigurationJWKSMetrics",
-    "- ON ON ON": "ProbeHostPodSecurityStandards",
-    "- off off off": "InPlacePodVerticalScalingExclusiveMemory SchedulerAsyncAPICalls",
-    "- off on on": "NominatedNodeNameForExpectation",
-    "- on on on": "DRASchedulerFilterTimeout DetectCacheInconsistency KubeletPodResourcesListUseActivePods "
+    "- ON ON ON ON": "ProbeHostPodSecurityStandards",
+    "- off off off off": "InPlacePodVerticalScalingExclusiveMemory SchedulerAsyncAPICalls",
+    "- off on on on": "NominatedNodeNameForExpectation",
+    "- on on on on": "DRASchedulerFilterTimeout DetectCacheInconsistency KubeletPodResourcesListUseActivePods "
     "StatefulSetSemanticRevisionComparison "
     "StructuredAuthenticationConfigurationEgressSelector",
-    "OFF OFF OFF OFF": "AllowServiceLBStatusOnNonLB WatchFromStorageWithoutResourceVersion",
-    "ON ON ON ON": "APIPriorityAndFairness AdmissionWebhookMatchConditions AggregatedDiscoveryEndpoint "
+    "OFF OFF OFF OFF OFF": "AllowServiceLBStatusOnNonLB WatchFromStorageWithoutResourceVersion",
+    "ON ON ON ON ON": "APIPriorityAndFairness AdmissionWebhookMatchConditions AggregatedDiscoveryEndpoint "
     "AnyVolumeDataSource BtreeWatchCache CPUManager CPUManagerPolicyOptions "
     "CRDValidationRatcheting CSIMigrationPortworx ComponentSLIs CronJobTimeZone "
     "CronJobsScheduledAnnotation CustomResourceFieldSelectors "
@@ -235,28 +243,28 @@ FIXED_GATES: Final = {
     "StatefulSetAutoDeletePVC StatefulSetStartOrdinal StrictCostEnforcementForVAP "
     "StrictCostEnforcementForWebhooks StructuredAuthorizationConfiguration SuspendJob "
     "TTLAfterFinished TopologyAwareHints TopologyManager ValidatingAdmissionPolicy",
-    "off OFF OFF OFF": "LegacySidecarContainers",
-    "off off OFF OFF": "AllowOverwriteTerminationGracePeriodSeconds UserNamespacesPodSecurityStandards",
-    "off off off OFF": "GitRepoVolumeDriver InTreePluginPortworxUnregister SeparateCacheWatchRPC",
-    "off off off ON": "InPlacePodVerticalScalingAllocatedStatus",
-    "off off off off": "APIServingWithRoutine AllAlpha AllBeta "
+    "off OFF OFF OFF OFF": "LegacySidecarContainers",
+    "off off OFF OFF OFF": "AllowOverwriteTerminationGracePeriodSeconds UserNamespacesPodSecurityStandards",
+    "off off off OFF OFF": "GitRepoVolumeDriver InTreePluginPortworxUnregister SeparateCacheWatchRPC",
+    "off off off ON ON": "InPlacePodVerticalScalingAllocatedStatus",
+    "off off off off off": "APIServingWithRoutine AllAlpha AllBeta "
     "AllowDNSOnlyNodeCSR "
     "AllowInsecureKubeletCertificateSigningRequests AllowUnsafeMalformedObjectDeletion "
     "CBORServingAndStorage CPUManagerPolicyAlphaOptions CSIVolumeHealth ClientsAllowCBOR "
-    "ClientsPreferCBOR CloudControllerManagerWebhook ClusterTrustBundle "
+    "ClientsPreferCBOR CloudControllerManagerWebhook "
     "ConcurrentWatchObjectDecode CoordinatedLeaderElection CrossNamespaceVolumeDataSource "
     "DeclarativeValidationTakeover EventedPLEG HPAScaleToZero "
     "InPlacePodVerticalScalingExclusiveCPUs KMSv1 KubeletInUserNamespace "
     "KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring "
     "LoggingAlphaOptions MemoryQoS PodAndContainerStatsFromCRI "
     "QOSReserved ReduceDefaultCrashLoopBackOffDecay RuntimeClassInImageCriApi SELinuxMount "
-    "StorageCapacityScoring StorageVersionAPI StorageVersionMigrator "
+    "StorageCapacityScoring StorageVersionAPI "
     "TopologyManagerPolicyAlphaOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork",
-    "off off off on": "UnknownVersionInteroperabilityProxy WatchCacheInitializationPostStartHook",
-    "off off on on": "InformerResourceVersion WatchListClient",
-    "off on ON ON": "DisableAllocatorDualWrite",
-    "off on on on": "ListFromCacheSnapshot WindowsGracefulNodeShutdown",
-    "on ON ON ON": "AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
+    "off off off on on": "UnknownVersionInteroperabilityProxy WatchCacheInitializationPostStartHook",
+    "off off on on on": "InformerResourceVersion WatchListClient",
+    "off on ON ON ON": "DisableAllocatorDualWrite",
+    "off on on on on": "ListFromCacheSnapshot WindowsGracefulNodeShutdown",
+    "on ON ON ON ON": "AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
     "AuthorizeWithSelectors ConsistentListFromCache JobPodReplacementPolicy "
     "KubeletCgroupDriverFromCRI MultiCIDRServiceAllocator NodeSwap "
     "OrderedNamespaceDeletion PodLifecycleSleepAction PodLifecycleSleepActionAllowZero "
@@ -265,10 +273,10 @@ FIXED_GATES: Final = {
     "SchedulerQueueingHints SeparateTaintEvictionController StreamingCollectionEncodingToJSON "
     "StreamingCollectionEncodingToProtobuf StructuredAuthenticationConfiguration WinDSR "
     "WinOverlay",
-    "on on ON ON": "ExecProbeTimeout ImageMaximumGCAge SupplementalGroupsPolicy SystemdWatchdog",
-    "on on on ON": "DeclarativeValidation DisableNodeKubeProxyVersion InOrderInformers KubeletFineGrainedAuthz "
+    "on on ON ON ON": "ExecProbeTimeout ImageMaximumGCAge SupplementalGroupsPolicy SystemdWatchdog",
+    "on on on ON ON": "DeclarativeValidation DisableNodeKubeProxyVersion InOrderInformers KubeletFineGrainedAuthz "
     "ProcMountType SELinuxMountReadWriteOncePod TopologyManagerPolicyOptions",
-    "on on on on": "APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth "
+    "on on on on on": "APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth "
     "CPUManagerPolicyBetaOptions ContextualLogging "
     "DisableCPUQuotaWithExclusiveCPUs GracefulNodeShutdown "
     "GracefulNodeShutdownBasedOnPodPriority KubeletSeparateDiskGC LoggingBetaOptions "
@@ -292,6 +300,7 @@ CHANGES: Final = {
     "OmitUnsetCreationTimestamp": "1.34",
     "PodResizeAdmission": "1.36",
     "PreferCloseDeprecation": "1.35",
+    "RevisedRequiredFields": "1.37",
     "StatefulSetTemplateValidation": "1.34",
 }
 """The behaviors that upstream changed without a gate, each under a name of Argosy's and with its first version."""
@@ -304,6 +313,10 @@ RESOURCES: Final = {
     "volumeattributesclasses.storage.k8s.io": "1.34",
     "mutatingadmissionpolicies.admissionregistration.k8s.io": "1.36",
     "mutatingadmissionpolicybindings.admissionregistration.k8s.io": "1.36",
+    "clustertrustbundles.certificates.k8s.io": "1.37",
+    "devicetaintrules.resource.k8s.io": "1.37",
+    "podcertificaterequests.certificates.k8s.io": "1.37",
+    "storageversionmigrations.storagemigration.k8s.io": "1.37",
 }
 """The first version that serves a resource. Before that it is alpha or beta, and so is disabled by default."""
 
@@ -332,5 +345,42 @@ FIELDS: Final = {
     "PodStatus.nodeAllocatableResourceClaimStatuses": "1.36",
     "ResourceHealth.message": "1.36",
     "VolumeMountStatus.volumeStatus": "1.36",
+    "CSINode.status": "1.37",
+    "ClusterTrustBundleProjection.user": "1.37",
+    "ConfigMapVolumeSource.defaultUser": "1.37",
+    "Device.nodeAllocatableResources": "1.37",
+    "DeviceCounterConsumption.compatibilityGroups": "1.37",
+    "DeviceRequestAllocationResult.skipNodeOperations": "1.37",
+    "DeviceSubRequest.derivedAttributes": "1.37",
+    "DownwardAPIVolumeFile.user": "1.37",
+    "DownwardAPIVolumeSource.defaultUser": "1.37",
+    "EmptyDirVolumeSource.mode": "1.37",
+    "ExactDeviceRequest.derivedAttributes": "1.37",
+    "GRPCAction.mode": "1.37",
+    "HTTPGetAction.protocol": "1.37",
+    "HorizontalPodAutoscalerCondition.observedGeneration": "1.37",
+    "JobSpec.scheduling": "1.37",
+    "KeyToPath.user": "1.37",
+    "NodeAllocatableResourceClaimStatus.mapping": "1.37",
+    "NodeAllocatableResourceClaimStatus.overhead": "1.37",
+    "NodeSpec.podPreemptionPolicy": "1.37",
+    "NodeSystemInfo.runningInUserNamespace": "1.37",
+    "PersistentVolumeClaimStatus.healthStatus": "1.37",
+    "PodCertificateProjection.user": "1.37",
+    "PodSpec.evictionResponders": "1.37",
+    "PodStatus.volumeHealth": "1.37",
+    "ProjectedVolumeSource.defaultUser": "1.37",
+    "ResourceSliceSpec.partitionTypeAttribute": "1.37",
+    "ResourceSliceSpec.skipNodeOperations": "1.37",
+    "SecretVolumeSource.defaultUser": "1.37",
+    "ServiceAccountTokenProjection.user": "1.37",
+    "TokenRequestSpec.attestations": "1.37",
+    "VolumeMount.bindMountOptions": "1.37",
 }
 """The first version whose schema has a field, by TYPE.FIELD. To earlier versions it is an unknown field."""
+
+REMOVED_FIELDS: Final = {
+    "Device.nodeAllocatableResourceMappings": "1.37",
+    "NodeAllocatableResourceClaimStatus.resources": "1.37",
+}
+"""The first version whose schema no longer has a field, by TYPE.FIELD."""

@@ -62,5 +62,5 @@ def describe_mismatch(image: str, version: str) -> str:
         return ""
     return (
         f"{image}: this is Kubernetes {version}, whatever image is named; a cluster has one version, and only "
-        f"kindest/node from v{versions.VERSIONS[0]} to v{versions.DEFAULT_VERSION} selects it"
+        f"kindest/node from v{versions.VERSIONS[0]} to v{versions.VERSIONS[-1]} selects it"
     )

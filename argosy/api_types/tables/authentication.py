@@ -13,7 +13,8 @@ SelfSubjectReviewStatus
 TokenRequest
   1 metadata meta.ObjectMeta; 2 spec TokenRequestSpec; 3 status TokenRequestStatus
 TokenRequestSpec
-  1 audiences []string!; 3 boundObjectRef *BoundObjectReference!; 4 expirationSeconds *int64!
+  1 audiences []string!; 3 boundObjectRef *BoundObjectReference!; 4 expirationSeconds *int64!;
+  5 attestations map[string]Strings
 TokenRequestStatus
   1 token string!; 2 expirationTimestamp Time
 TokenReview

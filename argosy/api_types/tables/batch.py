@@ -16,11 +16,17 @@ Job
   1 metadata meta.ObjectMeta; 2 spec JobSpec; 3 status JobStatus
 JobCondition
   1 type string!; 2 status string!; 3 lastProbeTime Time; 4 lastTransitionTime Time; 5 reason string; 6 message string
+JobSchedulingConfiguration
+  1 schedulingPolicy *scheduling_v1alpha3.WorkloadPodGroupSchedulingPolicy;
+  2 schedulingConstraints *scheduling_v1alpha3.WorkloadPodGroupSchedulingConstraints;
+  3 disruptionMode *scheduling_v1alpha3.WorkloadPodGroupDisruptionMode;
+  4 resourceClaims []scheduling_v1alpha3.WorkloadPodGroupResourceClaim
 JobSpec
   1 parallelism *int32; 2 completions *int32; 3 activeDeadlineSeconds *int64; 4 selector *meta.LabelSelector;
   5 manualSelector *bool; 6 template core.PodTemplateSpec; 7 backoffLimit *int32; 8 ttlSecondsAfterFinished *int32;
   9 completionMode *string; 10 suspend *bool; 11 podFailurePolicy *PodFailurePolicy; 12 backoffLimitPerIndex *int32;
-  13 maxFailedIndexes *int32; 14 podReplacementPolicy *string; 15 managedBy *string; 16 successPolicy *SuccessPolicy
+  13 maxFailedIndexes *int32; 14 podReplacementPolicy *string; 15 managedBy *string;
+  16 successPolicy *SuccessPolicy; 17 scheduling *JobSchedulingConfiguration
 JobStatus
   1 conditions []JobCondition; 2 startTime *Time; 3 completionTime *Time; 4 active int32; 5 succeeded int32;
   6 failed int32; 7 completedIndexes string; 8 uncountedTerminatedPods *UncountedTerminatedPods; 9 ready *int32;

@@ -278,7 +278,7 @@ NodeSwapStatus
 NodeSystemInfo
   1 machineID string!; 2 systemUUID string!; 3 bootID string!; 4 kernelVersion string!; 5 osImage string!;
   6 containerRuntimeVersion string!; 7 kubeletVersion string!; 8 kubeProxyVersion string!; 9 operatingSystem string!;
-  10 architecture string!; 11 swap *NodeSwapStatus
+  10 architecture string!; 11 swap *NodeSwapStatus; 12 runningInUserNamespace *bool
 ObjectFieldSelector
   1 apiVersion string; 2 fieldPath string!
 ObjectReference

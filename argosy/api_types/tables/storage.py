@@ -12,11 +12,13 @@ CSIDriverSpec
   9 nodeAllocatableUpdatePeriodSeconds *int64; 10 serviceAccountTokenInSecrets *bool;
   11 preventPodSchedulingIfMissing *bool
 CSINode
-  1 metadata meta.ObjectMeta; 2 spec CSINodeSpec
+  1 metadata meta.ObjectMeta; 2 spec CSINodeSpec; 3 status *CSINodeStatus
 CSINodeDriver
   1 name string!; 2 nodeID string!; 3 topologyKeys []string!; 4 allocatable *VolumeNodeResources
 CSINodeSpec
   1 drivers []CSINodeDriver!
+CSINodeStatus
+  1 storageHealth []StorageHealth
 CSIStorageCapacity
   1 metadata meta.ObjectMeta; 2 nodeTopology *meta.LabelSelector; 3 storageClassName string!; 4 capacity *Quantity;
   5 maximumVolumeSize *Quantity
@@ -24,6 +26,11 @@ StorageClass
   1 metadata meta.ObjectMeta; 2 provisioner string!; 3 parameters map[string]string; 4 reclaimPolicy *string;
   5 mountOptions []string; 6 allowVolumeExpansion *bool; 7 volumeBindingMode *string;
   8 allowedTopologies []core.TopologySelectorTerm
+StorageHealth
+  1 name string!; 2 healthConditions []StorageHealthCondition
+StorageHealthCondition
+  1 status string!; 2 reason string!; 3 message string; 4 accessMode *string; 5 volumeMode *string;
+  6 lastTransitionTime Time
 TokenRequest
   1 audience string!; 2 expirationSeconds *int64
 VolumeAttachment

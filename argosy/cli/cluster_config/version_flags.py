@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 KubernetesVersionOption = Annotated[
     str,
     typer.Option(
-        help=f"Kubernetes version to emulate, from {versions.VERSIONS[0]} to {versions.DEFAULT_VERSION}. "
+        help=f"Kubernetes version to emulate, from {versions.VERSIONS[0]} to {versions.VERSIONS[-1]}. "
         f"[default: {versions.DEFAULT_VERSION}]"
     ),
 ]

@@ -81,7 +81,7 @@ class DefinitionCatalog:
 def _load(wanted: frozenset[GroupVersionKind] | None, _emulated_version: str) -> DefinitionCatalog:
     """Build a catalog. The emulated version is part of the cache's key, because it selects the fields."""
     source = DefinitionBuilder(descriptions=False)
-    version, release = source.models.version(), "{}.{}".format(*KUBERNETES_VERSION)
+    version, release = source.models.installed.version(), "{}.{}".format(*KUBERNETES_VERSION)
     if not version.startswith(f"{release}."):
         raise RuntimeError(
             f"lightkube-models {version} does not describe Kubernetes {release}; "

@@ -11,11 +11,11 @@ from collections.abc import Iterable
 from functools import cache
 from typing import Final
 
-from argosy import versions
 from argosy.api_types import messages
 from argosy.api_types.messages import FieldEncoding, ProtoField
 from argosy.control_plane.apiserver.types.schema import merge_markers
-from argosy.control_plane.apiserver.types.schema.models import ModelField, ModelReader
+from argosy.control_plane.apiserver.types.schema.models import ModelField
+from argosy.control_plane.apiserver.types.schema.versioned_models import VersionedModels, module_of, table_of
 from argosy.kinds import chaos
 from argosy.kinds.chaos import group as chaos_group
 from argosy.objects.types import JsonObject
@@ -40,7 +40,7 @@ _MODULES: Final = {prefix: module for module, prefix in _PREFIXES.items()}
 _API_VERSIONS: Final = [
     api_version
     for api_version, table in messages.TABLE_BY_API_VERSION.items()
-    if table not in ("meta", "apidiscovery") and "beta" not in api_version
+    if table not in ("meta", "apidiscovery") and "beta" not in api_version and "alpha" not in api_version
 ]
 """The API versions that have definitions."""
 _IN_EVERY_GROUP: Final = ("DeleteOptions", "WatchEvent")
@@ -109,22 +109,22 @@ class DefinitionBuilder:
 
     def __init__(self, *, descriptions: bool) -> None:
         self._descriptions = descriptions
-        self._unknown_fields = versions.current().unknown_fields
-        self.models = ModelReader(descriptions=descriptions)
+        self.models = VersionedModels(descriptions=descriptions)
+        self._api_versions = [name for name in _API_VERSIONS if self.models.has_module(_module_of(name))]
 
     def definition_name(self, group: str, version: str, kind: str) -> str | None:
         """Return the name of a kind's definition, or None if there is no such built-in kind."""
         api_version = f"{group}/{version}".lstrip("/")
         if api_version == chaos_group.API_VERSION and chaos_group.PREFIX + kind in chaos.DEFINITIONS:
             return chaos_group.PREFIX + kind
-        if api_version not in _API_VERSIONS:
+        if api_version not in self._api_versions:
             return None
         module = _module_of(api_version)
         return _prefix(module) + kind if kind in self.models.names(module) else None
 
     def all_names(self) -> list[str]:
         """Return the name of every struct in the API versions that are served."""
-        modules = ["meta_v1", *map(_module_of, _API_VERSIONS)]
+        modules = ["meta_v1", *map(_module_of, self._api_versions)]
         return [_prefix(module) + name for module in modules for name in self.models.names(module)]
 
     def build(self, name: str) -> JsonObject:
@@ -136,12 +136,10 @@ class DefinitionBuilder:
         package, _, short = name.rpartition(".")
         module = _MODULES.get(f"{package}.") or package.removeprefix("io.k8s.api.").replace(".", "_")
         model = self.models.get(module, short)
-        table = module if module in messages.TABLE_BY_API_VERSION.values() else module.removesuffix("_v1")
+        table = table_of(module)
         owner, typed = f"{table}.{short}", _table_fields(table, short)
         properties = {}
         for field in sorted(model.fields):
-            if self._unknown_fields and f"{short}.{field.name}" in self._unknown_fields:
-                continue
             schema = _value(module, field, typed.get(field.name))
             if field.is_list:
                 schema = {"items": schema, "type": "array"}
@@ -149,14 +147,14 @@ class DefinitionBuilder:
             if markers := merge_markers.markers_for_field(owner, field.name, is_list=field.is_list and not is_items):
                 schema = schema | markers
             properties[field.name] = self._described(schema, field.description)
-        definition: JsonObject = {"properties": properties}
+        definition: JsonObject = {"properties": properties} if properties else {}
         if required := [field.name for field in model.fields if field.is_required]:
             # Upstream lists them in the order of the Go struct, which the order of the field numbers approximates.
             definition["required"] = list(dict.fromkeys([*(name for name in typed if name in required), *required]))
         definition["type"] = "object"
         if model.api_version or short in _IN_EVERY_GROUP:
             definition[GVK_EXTENSION] = _group_version_kinds(
-                [model.api_version] if model.api_version else _API_VERSIONS, short
+                [model.api_version] if model.api_version else self._api_versions, short
             )
         return self._described(definition | merge_markers.TYPE_MARKERS.get(owner, {}), model.description)
 
@@ -172,8 +170,7 @@ def _without_descriptions(schema: JsonObject) -> JsonObject:
 
 
 def _module_of(api_version: str) -> str:
-    table = messages.TABLE_BY_API_VERSION[api_version]
-    return table if "_" in table else f"{table}_v1"
+    return module_of(messages.TABLE_BY_API_VERSION[api_version])
 
 
 def _prefix(module: str) -> str:

@@ -79,6 +79,11 @@ _FIELD_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
         ("ResourceRequirements.claims", _keyed("name")),
         ("ResourceStatus.resources", _keyed("resourceID")),
         ("ServiceSpec.ports", _merged("port", "protocol")),
+        ("NodeAllocatableResourceClaimStatus.mapping NodeAllocatableResourceClaimStatus.overhead", _merged("name")),
+        ("NodePodPreemptionPolicy.disableResizePreemption VolumeMount.bindMountOptions", _SET),
+        ("PodSpec.evictionResponders", _merged("name")),
+        ("PodStatus.volumeHealth", _keyed("name")),
+        ("PodVolumeHealth.healthConditions VolumeHealthStatus.healthConditions", _merged("status", "reason")),
     ),
     "admissionregistration": (
         ("MutatingWebhookConfiguration.webhooks ValidatingWebhookConfiguration.webhooks", _merged("name")),
@@ -95,6 +100,7 @@ _FIELD_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
     "apiregistration": (("APIServiceSpec.caBundle", _ATOMIC_LIST),),
     "apps": (("DeploymentSpec.strategy", {_STRATEGY: "retainKeys"}),),
     "batch": (
+        ("JobSchedulingConfiguration.resourceClaims", _merged("name")),
         ("JobStatus.conditions", _ATOMIC_LIST | _patched("type")),
         ("PodFailurePolicyOnExitCodesRequirement.values", _SET),
         ("UncountedTerminatedPods.succeeded UncountedTerminatedPods.failed", _SET),
@@ -112,8 +118,12 @@ _FIELD_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
         ("AllocatedDeviceStatus.conditions", _keyed("type")),
         ("ResourceClaimStatus.devices", _keyed("driver", "device", "pool", "shareID")),
         ("ResourceClaimStatus.reservedFor", _merged("uid")),
+        ("DeviceRequestAllocationResult.skipNodeOperations ResourceSliceSpec.skipNodeOperations", _SET),
     ),
-    "storage": (("CSIDriverSpec.volumeLifecycleModes", _SET), ("CSINodeSpec.drivers", _merged("name"))),
+    "storage": (
+        ("CSIDriverSpec.volumeLifecycleModes", _SET),
+        ("CSINodeSpec.drivers CSINodeStatus.storageHealth", _merged("name")),
+    ),
 }
 
 
@@ -131,6 +141,7 @@ _TYPE_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
         ("ObjectReference LocalObjectReference TypedLocalObjectReference SecretReference", _ATOMIC),
         ("ConfigMapKeySelector SecretKeySelector FileKeySelector ObjectFieldSelector ResourceFieldSelector", _ATOMIC),
         ("NodeSelector NodeSelectorTerm ScopeSelector TopologySelectorTerm EndpointAddress EndpointPort", _ATOMIC),
+        ("EvictionResponder", _ATOMIC),
         ("AppArmorProfile SeccompProfile", _union("type", "localhostProfile")),
         ("PodSchedulingGroup", _union("", "podGroupName")),
     ),

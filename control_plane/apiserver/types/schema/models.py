@@ -70,6 +70,10 @@ class ModelReader:
         """Return the package's version, which begins with the Kubernetes version: `1.36.3.8`."""
         return self._read("__init__").split('"')[1]
 
+    def has_module(self, module: str) -> bool:
+        """Return whether lightkube-models has a module."""
+        return module in self._sources or os.path.exists(os.path.join(self._directory, f"{module}.py"))
+
     def names(self, module: str) -> list[str]:
         """Return the names of the API types that one module of lightkube-models defines."""
         return list(self._classes(module))

@@ -11,9 +11,9 @@ def test_version_may_name_a_patch_release(text: str) -> None:
     assert FeatureSet(text).git_version == "v1.34.0"
 
 
-@pytest.mark.parametrize("text", ["1.32", "1.37", "1.3", "1.340", "latest", "1.34.", " "])
+@pytest.mark.parametrize("text", ["1.32", "1.38", "1.3", "1.340", "latest", "1.34.", " "])
 def test_other_versions_are_rejected_with_the_choices(text: str) -> None:
-    with pytest.raises(ValueError, match=r"choose from 1\.33, 1\.34, 1\.35, 1\.36"):
+    with pytest.raises(ValueError, match=r"choose from 1\.33, 1\.34, 1\.35, 1\.36, 1\.37"):
         FeatureSet(text)
 
 

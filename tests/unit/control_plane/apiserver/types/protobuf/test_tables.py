@@ -7,9 +7,9 @@ installed. Field names are always compared with the OpenAPI definitions.
 
 import glob
 import mmap
-import os
 import zlib
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from google.protobuf import unknown_fields
@@ -18,8 +18,8 @@ from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto
 from argosy.api_types import messages
 from argosy.api_types.messages import FieldEncoding, Message, ProtoField
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.control_plane.apiserver.types.schema import DefinitionCatalog
 from argosy.kinds import BUILTIN_KINDS
+from tests.unit.control_plane.apiserver.types.schema.all_versions import definitions_of_all_versions
 
 KUBECTLS = sorted(glob.glob("/usr/lib/google-cloud-sdk/bin/kubectl.1.3[0-3]"))
 FILES = {
@@ -145,7 +145,7 @@ def _json_names(message: Message) -> Iterator[tuple[str, ProtoField]]:
 
 
 def test_every_json_name_is_in_upstreams_definitions_and_none_is_missing() -> None:
-    definitions = DefinitionCatalog.load().definitions
+    definitions = definitions_of_all_versions()
     compared = 0
     unknown: list[str] = []
     missing: list[str] = []
@@ -161,8 +161,7 @@ def test_every_json_name_is_in_upstreams_definitions_and_none_is_missing() -> No
                 f"{message.name}.{name}" for name in sorted(properties.keys() - names - {"kind", "apiVersion"})
             ]
     assert compared > 1500
-    assert len(unknown) <= 25, unknown  # newer than the definitions' release: the tables run ahead of it
-    assert len(missing) <= 5, missing
+    assert (unknown, missing) == ([], [])
 
 
 def test_every_message_a_table_names_exists() -> None:
@@ -174,8 +173,7 @@ def test_every_message_a_table_names_exists() -> None:
 
 
 def test_table_modules_match_the_package_list() -> None:
-    folder = os.path.join(os.path.dirname(messages.__file__), "tables")
-    names = {name.removesuffix(".py") for name in os.listdir(folder) if name.endswith(".py")} - {"__init__"}
+    names = {file.stem for file in Path(messages.__file__).with_name("tables").rglob("*.py")} - {"__init__"}
     assert names == set(messages.TABLE_BY_API_VERSION.values())
 
 

@@ -7,6 +7,7 @@ import pytest
 
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, catalog, merge_markers, models
 from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, ref_name
+from tests.unit.control_plane.apiserver.types.schema.all_versions import definitions_of_all_versions
 
 CATALOG = DefinitionCatalog.load()
 DESCRIBED = CATALOG.with_descriptions()
@@ -47,7 +48,7 @@ def test_every_reference_resolves() -> None:
 
 def test_every_merge_marker_names_a_type_or_field_that_exists() -> None:
     known = set()
-    for name, definition in CATALOG.definitions.items():
+    for name, definition in definitions_of_all_versions().items():
         *_, group, version, short = name.split(".")
         for table in (group, f"{group}_{version}"):
             known |= {f"{table}.{short}", *(f"{table}.{short}.{field}" for field in definition.get("properties", ()))}

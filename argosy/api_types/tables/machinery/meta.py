@@ -24,6 +24,8 @@ DeleteOptions
   5 dryRun []string; 6 ignoreStoreReadErrorWithClusterBreakingPotential *bool
 FieldSelectorRequirement
   1 key string!; 2 operator string!; 3 values []string
+GroupResource
+  1 group string!; 2 resource string!
 GroupVersionForDiscovery
   1 groupVersion string!; 2 version string!
 GroupVersionKind
