@@ -48,7 +48,7 @@ class ClaimMapper:
 
     def _evaluate(self, variable: str, text: str, value: JsonObject) -> Any:
         try:
-            return self._compiled[variable, text].evaluate({variable: value})
+            return self._compiled[variable, text].evaluate({variable: _with_doubles(value)})
         except (CelError, OverflowError) as error:
             raise TokenError(f"oidc: the expression {text!r} failed: {error}") from None
 
@@ -112,6 +112,15 @@ class ClaimMapper:
         if isinstance(value, list):  # The CEL library wraps the items of some lists.
             value = [item.value() if hasattr(item, "value") else item for item in value]
         return [item for item in _as_strings(value, f"the result of {text!r}") if item]
+
+
+def _with_doubles(value: Any) -> Any:
+    """Return a copy of a JSON value in which every number is a float, as Go decodes a token's claims."""
+    if isinstance(value, dict):
+        return {key: _with_doubles(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_with_doubles(item) for item in value]
+    return float(value) if type(value) is int else value
 
 
 def _string_claim(claims: JsonObject, name: str) -> object:

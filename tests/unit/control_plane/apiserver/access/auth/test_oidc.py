@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from argosy.control_plane.apiserver.access.auth import key_refresh, oidc_keys
 from argosy.control_plane.apiserver.access.auth import oidc as oidc_module
 from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
+from argosy.control_plane.apiserver.access.auth.oidc_claims import ClaimMapper
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.request import User
@@ -240,3 +241,9 @@ def test_a_changed_configuration_file_is_applied_unless_it_is_invalid(issuer, tm
         assert oidc.reload() and oidc.authenticate(token) is None
 
     asyncio.run(test())
+
+
+def test_numeric_claims_are_doubles_in_expressions() -> None:
+    rules = [{"expression": "claims.exp <= claims.nbf + 7200.0 && type(claims.nested.list[0]) == double"}]
+    mapper = ClaimMapper({"claimMappings": {"username": {"expression": "claims.sub"}}, "claimValidationRules": rules})
+    assert mapper.build_user({"sub": "a", "nbf": 100, "exp": 200, "nested": {"list": [1]}}).name == "a"
