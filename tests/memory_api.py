@@ -14,6 +14,7 @@ from typing import Any
 import jsonpatch
 import orjson
 
+from argosy.api_types import empty_values
 from argosy.client import SERVICE, STATUS_KEY, Client
 from argosy.host import Host
 from argosy.objects import conditions, errors, generate, meta, selectors
@@ -227,7 +228,7 @@ class MemoryApi:
             self._bump_generation(new, old)
         if target.resource == "namespaces" and target.subresource != "finalize":
             new["spec"] = old.get("spec", {})
-        if _same(new, old):
+        if _same(_completed(new), old):
             return _answer(old)
         deleting = meta.is_deleting(new) and not meta.finalizers(new) and target.resource != "pods"
         if deleting and not (new.get("spec") or {}).get("finalizers"):
@@ -362,7 +363,7 @@ class MemoryApi:
     def _write(self, key: tuple[str, str, str], obj: JsonObject) -> JsonObject:
         self.revision += 1
         old = self.objects.get(key)
-        new = {**obj, "metadata": {**obj["metadata"], "resourceVersion": str(self.revision)}}
+        new = _completed({**obj, "metadata": {**obj["metadata"], "resourceVersion": str(self.revision)}})
         self.objects[key] = new
         kind = pb.WatchEvent.ADDED if old is None else pb.WatchEvent.MODIFIED
         self.history.append((self.revision, kind, key, new, old))
@@ -378,6 +379,13 @@ class MemoryApi:
     def _wake(self) -> None:
         changed, self._changed = self._changed, asyncio.Event()
         changed.set()
+
+
+def _completed(obj: JsonObject) -> JsonObject:
+    """Return a copy with the unset fields that the API server adds, because clients must cope with its nulls."""
+    copy = meta.copy_object(obj)
+    empty_values.complete(copy)
+    return copy
 
 
 def _same(new: JsonObject, old: JsonObject) -> bool:

@@ -8,6 +8,7 @@ import pytest
 
 from argosy import Operator, OperatorOptions
 from argosy.host import SeededRng
+from argosy.objects.merge_patch import without_nulls
 from argosy.operators.operator import declaration_of
 from argosy.operators.runtime import Runtime
 from argosy.operators.webhooks import configurations, takeover
@@ -92,7 +93,11 @@ async def test_a_rollback_and_a_second_upgrade_keep_the_changes_of_an_administra
     await handle.create({**installed, "webhooks": [*installed["webhooks"], theirs]})
     async with leading(client, version("pods")):
         ours, other = (await handle.get("op"))["webhooks"]
-        assert (ours["rules"][0]["operations"], ours["timeoutSeconds"], other) == (["CREATE"], 3, theirs)
+        assert (ours["rules"][0]["operations"], ours["timeoutSeconds"], without_nulls(other)) == (
+            ["CREATE"],
+            3,
+            theirs,
+        )
     async with leading(client, new):
         hooks = (await handle.get("op"))["webhooks"][:-1]
         assert [(each["rules"][0]["operations"], each["failurePolicy"]) for each in hooks] == [

@@ -46,7 +46,7 @@ def endpoint_conditions(world: World) -> dict[str, tuple[bool, bool, bool]]:
     """Return (ready, serving, terminating) by address across all slices, asserting that no address repeats."""
     result: dict[str, tuple[bool, bool, bool]] = {}
     for each in world.api.all("endpointslices"):
-        for item in each["endpoints"]:
+        for item in each["endpoints"] or ():
             [address] = item["addresses"]
             assert address not in result
             facts = item["conditions"]
