@@ -1,7 +1,7 @@
 """Rejects the fields that may not be set even to an empty list or map.
 
 Decoding drops empty lists and maps, so a kind's validation never sees them. A few of upstream's rules do, because
-they compare a struct with its zero value: `validateFieldAllowList` in `pkg/apis/core/validation/validation.go`.
+they compare with `reflect.DeepEqual`, as `validateFieldAllowList` in `pkg/apis/core/validation/validation.go` does.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.objects.errors import FieldError, forbidden_field
-from argosy.objects.types import FieldPath
+from argosy.objects.errors import FieldError, forbidden_field, invalid_value
+from argosy.objects.types import FieldPath, JsonObject
 
 _RULES: Final = (
     (
@@ -24,6 +24,18 @@ _RULES: Final = (
     ),
 )
 """Patterns for the path of an empty field, whose group is the field that the error names, and the error's detail."""
+_IMMUTABLE_MAPS: Final = {"ConfigMap": "binaryData", "Secret": "data", "StorageClass": "parameters"}
+"""The map of each kind for which an update from unset to empty counts as a change."""
+
+
+def validate_empty_update(paths: Sequence[FieldPath], new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Return an error if an update wrote an immutable map that is unset as empty."""
+    name = _IMMUTABLE_MAPS.get(old["kind"], "")
+    if (name,) not in paths or new.get(name) or old.get(name):
+        return []
+    if old["kind"] == "StorageClass":
+        return [invalid_value(name, {}, "field is immutable")]
+    return [forbidden_field(name, "field is immutable when `immutable` is set")] if old.get("immutable") else []
 
 
 def validate_empty_fields(paths: Sequence[FieldPath]) -> list[FieldError]:

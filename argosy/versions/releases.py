@@ -36,6 +36,8 @@ RELEASE_CHANGES: Final = {
     # Earlier releases ignored a file's timing settings, such as syncFrequency.
     "TimingFromFiles": ReleaseChange("0.6.0"),
     "RecordedRelease": ReleaseChange("0.6.0"),
+    # Objects are pruned when they are read, so this would erase data that earlier releases stored.
+    "AdditionalPropertiesPruning": ReleaseChange("0.6.0"),
 }
 
 UNRECORDED_VERSION: Final = "1.36"

@@ -296,6 +296,8 @@ CHANGES: Final = {
     "InitContainerResizePolicyValidation": "1.36",
     "KindUsesKubeadmV1beta4": "1.36",
     "MemoryLimitDecrease": "1.34",
+    "NameFormatValidation": "1.35",
+    "NumericFormatValidation": "1.36",
     "OmitEmptySliceDevices": "1.35",
     "OmitUnsetCreationTimestamp": "1.34",
     "PodResizeAdmission": "1.36",

@@ -67,8 +67,8 @@ def emulate() -> Iterator[Callable[..., None]]:
     """Yield a function that sets the version and gates for one test: `emulate("1.34", "EnvFiles=true")`."""
     from argosy.control_plane.apiserver.pipeline.verbs.pod_validation_cache import VALID_POD_KEYS
 
-    def activate(version: str = "", *gates: str) -> None:
-        versions.activate(versions.FeatureSet(version, gates))
+    def activate(version: str = "", *gates: str, **release: str) -> None:
+        versions.activate(versions.FeatureSet(version, gates, **release))
         VALID_POD_KEYS.clear()
 
     yield activate

@@ -20,6 +20,7 @@ from urllib.parse import urlsplit
 import orjson
 
 from argosy.control_plane.apiserver.state.service_endpoints import HostPort, ServiceResolver
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.decode.request_body import parse_json
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
@@ -117,7 +118,7 @@ class WebhookClient:
             target = self._resolve_target(config, url)
         except ApiError as error:
             raise WebhookError(f'Post "{url}": {error.message}') from None
-        response = await self._send(target, orjson.dumps(body), context, timeout_s, max_response_bytes)
+        response = await self._send(target, whole_floats.encode(body), context, timeout_s, max_response_bytes)
         if response.status < 200 or response.status > 206:
             raise WebhookError(_error_message(response), min(response.status, 600))
         if len(response.body) > max_response_bytes:

@@ -126,6 +126,8 @@ class ApiRequest:
     """The IPs and ports that the current attempt at a Service update acquires and releases."""
     empty_fields: Sequence[FieldPath] = ()
     """The lists and maps that the client wrote as empty. Decoding drops them, but a few upstream rules see them."""
+    raises_generation: bool = False
+    """Whether decoding dropped something that upstream counts as a change of a custom resource."""
 
     def __post_init__(self) -> None:
         self.size_bytes = max(self.size_bytes, len(self.body))

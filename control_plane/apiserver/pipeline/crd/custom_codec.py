@@ -15,6 +15,7 @@ import orjson
 
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.storage import codec
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.schema.structural import prune_and_default
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
 from argosy.kinds.kind import ServedVersion
@@ -93,6 +94,8 @@ class CustomResourceCodec:
         if node is None:
             return False
         pruned = bool(prune_and_default.prune(obj, node))
+        if b"null" in orjson.dumps(obj):  # This is much quicker than the walk.
+            pruned |= prune_and_default.drop_nulls(obj, node)
         return prune_and_default.apply_defaults(obj, node) or pruned
 
     def decode(self, key: str, value: bytes, revision: int) -> CacheEntry:
@@ -104,7 +107,10 @@ class CustomResourceCodec:
         renamed = self._convert is None and obj.get("apiVersion") != self.storage
         if renamed:
             obj["apiVersion"] = self.storage
-        if self.prune_and_default(obj) or renamed:
+        has_floats = whole_floats.may_contain(value)  # Earlier releases stored them.
+        if has_floats:
+            obj = whole_floats.to_integers(obj)
+        if self.prune_and_default(obj) or renamed or has_floats:
             raw = codec.insert_resource_version(codec.encode(obj), revision)
         return CustomResourceEntry(key, revision, obj, raw, self)
 
@@ -123,6 +129,7 @@ class CustomResourceCodec:
         node = self.nodes.get(str(obj.get("apiVersion", "")))
         if node is not None:
             prune_and_default.prune(obj, node)
+            prune_and_default.drop_nulls(obj, node)
         return obj
 
     async def convert(self, obj: JsonObject, api_version: str) -> JsonObject:

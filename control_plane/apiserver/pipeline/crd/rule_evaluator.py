@@ -10,6 +10,8 @@ from __future__ import annotations
 import contextlib
 from typing import Any, Final
 
+import orjson
+
 from argosy.cel import error_messages
 from argosy.cel.budget import (
     BUDGET_EXHAUSTED_MESSAGE,
@@ -21,6 +23,7 @@ from argosy.cel.budget import (
 )
 from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.crd.cel_rules import OLD_SELF_LIST_VARIABLE, CelRule, compile_rules
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.cel import split_evaluation
 from argosy.control_plane.apiserver.types.cel.schema_types import needs_conversion, to_cel_value
 from argosy.control_plane.apiserver.types.schema.structural.structure import (
@@ -55,12 +58,19 @@ class CelRuleEvaluator:
 
     def validate(self, new: Any, old: Any = None) -> list[FieldError]:
         """Return the rule violations of `new`. `old` is None on create."""
-        run = _Run(self)
+        run = _Run(self, may_have_whole_floats=whole_floats.may_contain(orjson.dumps(new)))
         try:
             run.walk(new, self._root, "", MISSING if old is None else old, resource=True)
         except BudgetExhausted:
             pass
         return run.failures
+
+    def validate_defaults(self, path: str) -> list[FieldError]:
+        """Return the rule violations of the schema's own defaults, as new values and as unchanged ones."""
+        run = _Run(self)
+        with contextlib.suppress(BudgetExhausted):
+            run.walk_defaults(self._root, path)
+        return list(dict.fromkeys(run.failures))
 
     def compiled_rules(self, node: SchemaNode) -> tuple[CelRule, ...]:
         """Return the compiled CEL validation rules of a schema node, compiling them on first use."""
@@ -81,8 +91,9 @@ class CelRuleEvaluator:
 
 
 class _Run:
-    def __init__(self, evaluator: CelRuleEvaluator) -> None:
+    def __init__(self, evaluator: CelRuleEvaluator, *, may_have_whole_floats: bool = False) -> None:
         self._evaluator = evaluator
+        self._may_have_whole_floats = may_have_whole_floats
         self._budget = CostBudget()
         self.failures: list[FieldError] = []
 
@@ -123,6 +134,18 @@ class _Run:
                 past = olds.get(identity, MISSING) if identity is not None else MISSING
                 self.walk(item, node.items, f"{path}[{index}]", past, in_unchanged_list=in_unchanged_list)
 
+    def walk_defaults(self, node: SchemaNode, path: str) -> None:
+        """Evaluate the CEL rules of a schema node and its descendants against their defaults."""
+        if not (node.has_rules and node.has_defaults_in_subtree):
+            return
+        if node.has_default:
+            for old in (MISSING, node.default):
+                self.walk(node.default, node, f"{path}.default", old)
+        for name, child in node.properties.items():
+            self.walk_defaults(child, f"{path}.properties[{name}]")
+        if node.items is not None:
+            self.walk_defaults(node.items, f"{path}.items")
+
     def _evaluate(
         self, value: Any, node: SchemaNode, path: str, old: Any, resource: bool, in_unchanged_list: bool
     ) -> None:
@@ -144,7 +167,28 @@ class _Run:
             if rule.is_transition_rule and not had and not rule.optional_old_self:
                 continue
             self._spend(cost, path, node)
-            self._apply(rule, data, value, node, path, unchanged)
+            if self._may_have_whole_floats and self._reads_float_as_integer(rule, data, value, node, resource):
+                shown = str(rule.source.get("message") or "").strip() or rule.text
+                detail = f"invalid data, expected int, got float64 evaluating rule: {shown}"
+                self.failures.append(errors.invalid_value(path or "<nil>", node.type, detail))
+            else:
+                self._apply(rule, data, value, node, path, unchanged)
+
+    def _reads_float_as_integer(
+        self, rule: CelRule, data: dict[str, Any], value: Any, node: SchemaNode, resource: bool
+    ) -> bool:
+        """Return whether a rule computes with an integer field that was sent as a float, which fails upstream.
+
+        Such fields are replaced with null, on which nearly every operation fails.
+        """
+        masked = _mask_floats(value, node)
+        if masked == value:
+            return False
+        try:
+            self._value(rule, data | {"self": self._evaluator.to_cel_value(masked, node, resource)})
+        except CelError:
+            return True
+        return False
 
     def _spend(self, cost: int, path: str, node: SchemaNode) -> None:
         try:
@@ -206,6 +250,18 @@ class _Run:
                 if text := error_messages.sanitize_message(rule.message_expression.evaluate(data)):
                     return text
         return str(rule.source.get("message") or "").strip() or f"failed rule: {rule.text}"
+
+
+def _mask_floats(value: Any, node: SchemaNode | None) -> Any:
+    """Return a copy of a value with null in place of each float whose schema asks for an integer."""
+    if node is None:
+        return value
+    if isinstance(value, dict):
+        other = node.additional_properties
+        return {key: _mask_floats(item, node.properties.get(key, other)) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_mask_floats(item, node.items) for item in value]
+    return None if isinstance(value, float) and node.type == "integer" else value
 
 
 def _failure(rule: CelRule, path: str, value: Any, detail: str) -> FieldError:

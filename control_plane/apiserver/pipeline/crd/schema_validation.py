@@ -6,12 +6,15 @@ Upstream: apiextensions-apiserver `pkg/apiserver/schema/validation.go` (structur
 
 from __future__ import annotations
 
+import dataclasses
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from argosy.cel.patterns import PatternError, compile_pattern
 from argosy.control_plane.apiserver.pipeline.crd import cel_rules
+from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import CelRuleEvaluator
 from argosy.control_plane.apiserver.pipeline.crd.rule_validation import validate_rule_fields
-from argosy.control_plane.apiserver.types.schema.structural import prune_and_default, values
+from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, values
 from argosy.control_plane.apiserver.types.schema.structural.list_rules import validate_list_and_map_types
 from argosy.control_plane.apiserver.types.schema.structural.structure import (
     MAX_DEPTH,
@@ -30,11 +33,19 @@ from argosy.objects.errors import (
     required,
     too_many,
 )
-from argosy.objects.types import JsonObject
+from argosy.objects.types import FieldPath, JsonObject
 from argosy.sdk import json_paths
 
 SCHEMA_TYPES: Final = ("array", "boolean", "integer", "number", "object", "string")
-_UNSUPPORTED_KEYWORDS: Final = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
+_UNSUPPORTED_KEYWORDS: Final = (
+    "id",
+    "additionalItems",
+    "patternProperties",
+    "definitions",
+    "dependencies",
+    "$ref",
+    "$schema",
+)
 _FORBIDDEN_WHEN_NESTED: Final = (
     ("type", "must be empty to be structural"),
     ("additionalProperties", "must be undefined to be structural"),
@@ -84,14 +95,42 @@ def validate_version_schema(version: JsonObject, path: str, old: JsonObject | No
     if structural:
         return sorted(structural, key=str)
     node = parse_schema(schema)
-    found = _KeywordChecker().check(schema, where)
-    found += _check_defaults(node, where)
+    found = _new_errors(lambda root: _check_keywords_and_defaults(root, where), node, old)
     found += _check_selectable(version, node, f"{path}.selectableFields")
-    if not found and node.has_rules:
-        found = cel_rules.check_rules(
-            node, where, skip_cost_limits=old is not None and old.get("schema") == version["schema"]
-        )
+    if found or not node.has_rules:
+        return found
+    is_unchanged = old is not None and old.get("schema") == version["schema"]
+    if found := cel_rules.check_rules(node, where, skip_cost_limits=is_unchanged):
+        return found
+    return _new_errors(lambda root: CelRuleEvaluator(root).validate_defaults(where), node, old)
+
+
+def _new_errors(
+    check: Callable[[SchemaNode], list[FieldError]], root: SchemaNode, old: JsonObject | None
+) -> list[FieldError]:
+    """Return the errors that `check` finds in a schema, but not in that of the stored version `old`.
+
+    Earlier releases accepted more, such as `$schema`, and their CRDs must remain updatable.
+    """
+    found = check(root)
+    stored = ((old or {}).get("schema") or {}).get("openAPIV3Schema")
+    tolerated = check(parse_schema(stored)) if found and stored else []
+    return [error for error in found if error not in tolerated]
+
+
+def validate_empty_keywords(version: JsonObject, path: str, empty_fields: Sequence[FieldPath]) -> list[FieldError]:
+    """Return errors for the keywords that may not even be empty. `empty_fields` has paths below the schema's root."""
+    where = f"{path}.schema.openAPIV3Schema"
+    at_root: JsonObject = {str(field[0]): [] for field in empty_fields if len(field) == 1}
+    found = _check_root(at_root, where, (version.get("subresources") or {}).get("status") is not None)
+    if any(field[-1] == "dependencies" for field in empty_fields):
+        found.append(forbidden_field(f"{where}.dependencies", "dependencies is not supported"))
     return found
+
+
+def _check_keywords_and_defaults(root: SchemaNode, path: str) -> list[FieldError]:
+    resource = dataclasses.replace(root, is_embedded_resource=True, has_embedded=True)
+    return _KeywordChecker().check(root.schema, path) + _check_defaults(resource, path)
 
 
 def _check_completeness(constraint: Any, schema: Any, constraint_path: str, path: str) -> list[FieldError]:
@@ -231,9 +270,9 @@ class _StructuralChecker:
                 self.found.append(forbidden_field(f"{path}.{name}", detail))
 
     def _type(self, schema: JsonObject, kind: str, path: str, level: str) -> None:
-        embedded = schema.get("x-kubernetes-embedded-resource")
+        is_embedded = schema.get("x-kubernetes-embedded-resource")
         where = f"{path}.type"
-        if embedded and kind != "object":
+        if is_embedded and kind != "object":
             detail = "must be object if x-kubernetes-embedded-resource is true"
             self.found.append(invalid_value(where, kind, detail) if kind else required(where, detail))
         elif not kind and not (
@@ -243,13 +282,13 @@ class _StructuralChecker:
                 level, "for specified object fields"
             )
             self.found.append(required(where, f"must not be empty {what}"))
-        if embedded and schema.get("additionalProperties") is not None:
+        if is_embedded and schema.get("additionalProperties") is not None:
             detail = "must not be used if x-kubernetes-embedded-resource is set"
             self.found.append(forbidden_field(f"{path}.additionalProperties", detail))
         if level == "root" and kind and kind != "object":
             self.found.append(invalid_value(where, kind, "must be object at the root"))
         preserves = schema.get("x-kubernetes-preserve-unknown-fields")
-        if embedded and not preserves and not schema.get("properties"):
+        if is_embedded and not preserves and not schema.get("properties"):
             detail = (
                 "must not be empty if x-kubernetes-embedded-resource is true without "
                 "x-kubernetes-preserve-unknown-fields"
@@ -356,14 +395,11 @@ def _check_defaults(node: SchemaNode, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     if node.has_default:
         where = f"{path}.default"
-        pruned = meta.copy(node.default)
-        holder: JsonObject = {"value": pruned}
-        if prune_and_default.prune(
-            holder, SchemaNode({}, properties={"value": node}, has_embedded=node.has_embedded)
-        ):
+        holder: JsonObject = {where: meta.copy(node.default)}
+        parent = SchemaNode({}, properties={where: node}, has_embedded=node.has_embedded)
+        if prune_and_default.prune(holder, parent):
             found.append(invalid_value(where, node.default, "must not have unknown fields"))
-        else:
-            found += values.validate_subtree(node.default, node, where)
+        found += embedded.validate_default(holder, parent) or values.validate_subtree(node.default, node, where)
     for name, child in node.properties.items():
         found += _check_defaults(child, f"{path}.properties[{name}]")
     if node.items is not None:

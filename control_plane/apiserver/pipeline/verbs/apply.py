@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import orjson
+
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, build_object_result
 from argosy.control_plane.apiserver.pipeline.verbs.create import create_object
@@ -13,7 +15,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.update import (
 )
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
-from argosy.control_plane.apiserver.types import offload
+from argosy.control_plane.apiserver.types import offload, whole_floats
 from argosy.control_plane.apiserver.types.decode.request_body import decode_body, duplicate_keys_error
 from argosy.control_plane.apiserver.types.managed_fields import recorder as managed_fields
 from argosy.control_plane.apiserver.types.managed_fields.applier import conversion_error
@@ -62,6 +64,8 @@ def decode_apply_configuration(request: ApiRequest, kind: str) -> JsonObject:
     """Decode the apply configuration from the YAML or JSON body, and check its name and namespace."""
     decoded = decode_body(request.body, "application/apply-patch+yaml", expected_kind=kind)
     applied = decoded.obj
+    if whole_floats.may_contain(orjson.dumps(applied)):  # Upstream converts the body from YAML to JSON first.
+        applied = whole_floats.to_integers(applied)
     if decoded.duplicates:
         if request.write_options.field_validation == body.FIELD_VALIDATION_STRICT:
             problem = duplicate_keys_error(decoded.duplicates)
@@ -106,7 +110,7 @@ def merge_apply_configuration(
         now_s=context.host.clock.now(),
         preserved_metadata=request.resource.kind.status_readonly_metadata,
     )
-    request.empty_fields = result.empty_fields
+    body.record_check(request, result)
     if result.embedded_errors:  # Upstream does not decode them for an apply, so its validation finds these.
         raise errors.invalid(compiled.group, compiled.kind, request.name, result.embedded_errors)
     if result.errors:

@@ -20,7 +20,7 @@ from argosy.control_plane.apiserver.types.decode.request_body import (
 )
 from argosy.control_plane.apiserver.types.protobuf import supports_protobuf
 from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
-from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, SchemaRegistry
+from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema, SchemaRegistry
 from argosy.objects import errors
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
@@ -86,6 +86,13 @@ async def decode_request_body(request: ApiRequest, schemas: SchemaRegistry, expe
     return await offload.run_offloaded(request.size_bytes, lambda: _read(request, schemas, expected))
 
 
+def record_check(request: ApiRequest, result: CheckResult) -> None:
+    """Keep what later steps need from the schema check of the object that a request writes."""
+    request.empty_fields, request.raises_generation = result.empty_fields, result.raises_generation
+    if result.warning:
+        request.warn(result.warning)
+
+
 def _read(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) -> JsonObject:
     validate_write_options(request)
     if parse_media_type(request.content_type) == PROTOBUF_MEDIA_TYPE and not supports_protobuf(
@@ -108,7 +115,8 @@ def _read(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) 
     if request.audit_record is not None:
         request.audit_record.set_request_object(obj)
     result = compiled.check_or_raise(obj)
-    unknown, request.empty_fields = result.unknown_fields, result.empty_fields
+    record_check(request, result)
+    unknown = result.unknown_fields
     # Protobuf ignores unknown fields, which a client sends if it is newer than the emulated version.
     if (unknown or decoded.duplicates) and parse_media_type(request.content_type) != PROTOBUF_MEDIA_TYPE:
         report_field_problems(

@@ -18,6 +18,7 @@ from argosy.control_plane.apiserver.state.resources import ResourceRegistry, Ser
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.etcd import RequestTooLarge
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, undecryptable_error
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
 from argosy.host import Host
 from argosy.objects import errors
@@ -92,7 +93,11 @@ class EncodedObject(NamedTuple):
 async def encode_for_storage(served: ServedResource, obj: JsonObject) -> EncodedObject:
     """Convert and encode an object for etcd. Raises ApiError if a conversion webhook fails."""
     stored = obj if served.custom_codec is None else await served.custom_codec.to_storage(obj)
-    return EncodedObject(obj, stored, codec.encode(stored))
+    value = codec.encode(stored)
+    if served.custom_codec is not None and whole_floats.may_contain(value):
+        stored = whole_floats.to_integers(stored)
+        value = codec.encode(stored)
+    return EncodedObject(obj, stored, value)
 
 
 async def write_with_size_fallback(

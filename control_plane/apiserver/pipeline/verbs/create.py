@@ -135,7 +135,7 @@ async def _attempt(
         cache_key = served.cache_key(request.namespace, meta.name(obj))
         key = served.cache.prefix + cache_key
         if request.write_options.dry_run:
-            if served.cache.get(cache_key) is not None:
+            if await context.store.read(key) is not None:  # The cache may not have a new object yet.
                 raise RevisionConflict(None)
             return entry_after_write(served, cache_key, 0, encoding)
         try:

@@ -60,7 +60,7 @@ def apply_patch(request: ApiRequest, parsed: Patch, compiled: CompiledSchema, pr
     """Return a patched, schema-checked copy of the object. Raises ApiError 400 or 422 if it is invalid."""
     patched = parsed.apply(_without_unpatched_parts(request, parsed, present))
     result = compiled.check(patched)
-    request.empty_fields = result.empty_fields
+    body.record_check(request, result)
     if result.errors:
         raise _undecodable(parsed, present, result.errors[0].message)
     if not isinstance(patched.get("metadata"), dict):

@@ -36,7 +36,7 @@ from argosy.control_plane.apiserver.state.storage.store import (
 )
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
-from argosy.kinds.empty_fields import validate_empty_fields
+from argosy.kinds.empty_fields import validate_empty_fields, validate_empty_update
 from argosy.kinds.gated_fields import drop_disabled_fields
 from argosy.kinds.kind import Kind
 from argosy.kinds.pod.pod import POD
@@ -247,6 +247,8 @@ def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[Fie
     if not request.subresource:
         kind.prepare_update(new, old)
     metadata.bump_generation(new, old, kind, request.subresource, request.empty_fields)
+    if request.raises_generation and not request.subresource:
+        new["metadata"]["generation"] = meta.generation(old) + 1
     failures = metadata.validate(new, kind, is_create=False) + metadata.validate_update(new, old)
     if request.subresource == "status":
         failures += kind.validate_status_update(new, old)
@@ -255,6 +257,7 @@ def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[Fie
             failures += _new_failures(kind, new, old)
             if request.empty_fields and request.subresource in ("", "ephemeralcontainers"):
                 failures += validate_empty_fields(request.empty_fields)
+                failures += validate_empty_update(request.empty_fields, new, old)
         if request.subresource not in SELF_VALIDATING_SUBRESOURCES:
             failures += kind.validate_update(new, old)
         elif request.subresource in kind.validate_subresources:
@@ -348,7 +351,7 @@ async def _store(context: HandlerContext, request: ApiRequest, new: JsonObject, 
     claims = request.allocations
     empty_values.complete(new)
     same = (
-        metadata.is_noop_update(new, (await entry_in_working_version(served, old)).obj)
+        metadata.is_noop_update(new, (await entry_in_working_version(served, old)).obj, is_custom=served.kind.custom)
         and not claims.acquire
         and not claims.release
     )

@@ -175,7 +175,7 @@ class ServerSideApply:
             managed.owners[manager] = OwnedFields(difference(owned.fields, lost), owned.api_version, owned.time)
         owned = managed.owners[self._owner]
         managed.owners[self._owner] = OwnedFields(self._strip(owned.fields), owned.api_version, owned.time)
-        checked = self._compiled.check(merged)  # This also normalizes, so that a no-op is detected.
+        checked = self._compiled.check_applied(merged)  # This also normalizes, so that a no-op is detected.
         return self._finish(merged, managed), checked
 
     def _managers(self) -> ManagedFields:

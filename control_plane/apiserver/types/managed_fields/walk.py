@@ -12,6 +12,7 @@ from typing import Any
 
 import orjson
 
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.managed_fields.field_set import LEAF_NODE, MEMBER_MARKER, FieldSetNode
 from argosy.control_plane.apiserver.types.schema.types import (
     ANY_TYPE,
@@ -30,19 +31,19 @@ class ListKeyError(ValueError):
 @lru_cache(maxsize=8192, typed=True)
 def _key_element(names: tuple[str, ...], *values: object) -> str:
     keys = {name: value for name, value in zip(names, values, strict=True) if value is not None}
-    return "k:" + orjson.dumps(keys, option=orjson.OPT_SORT_KEYS).decode()
+    return "k:" + orjson.dumps(whole_floats.to_integers(keys), option=orjson.OPT_SORT_KEYS).decode()
 
 
 @lru_cache(maxsize=4096, typed=True)
 def _value_element(value: object) -> str:
-    return "v:" + orjson.dumps(value).decode()
+    return "v:" + whole_floats.encode(value).decode()
 
 
 def path_element(item: Any, list_type: SchemaType) -> str:
     """Return the path element that identifies a list item. Raises ListKeyError if the item has no valid key."""
     if list_type.list_type == "set":
         if isinstance(item, dict | list):
-            return "v:" + orjson.dumps(item, option=orjson.OPT_SORT_KEYS).decode()
+            return "v:" + orjson.dumps(whole_floats.to_integers(item), option=orjson.OPT_SORT_KEYS).decode()
         return _value_element(item)
     if item is None:
         raise ListKeyError("associative list with keys may not have a null element")
@@ -76,6 +77,8 @@ def _default_key(list_type: SchemaType, name: str) -> object:
     if list_type.element is None:
         return MAP_KEY_DEFAULTS.get(name)
     field = list_type.element.fields.get(name)
+    if field is not None and field.default is not None:
+        return field.default
     if field is not None and field.writes_zero and field.type.scalar is not None:
         return ZERO_VALUES.get(field.type.scalar)
     return MAP_KEY_DEFAULTS.get(name, MAP_KEY_DEFAULTS.get(f"{list_type.element.go_name}.{name}"))
@@ -186,7 +189,8 @@ def _compare_maps(
                 value_type, leaf = child_type(owner, key)
                 is_emptied = before and not leaf and isinstance(before, dict | list) and not value_type.untyped
                 empty = type(before)() if is_emptied else None  # Otherwise the null counts as a value.
-                _compare(before, empty, value_type, leaf or not is_emptied, "f:" + key, added, modified, removed)
+                leaf = leaf or not (is_emptied or value_type.untyped)
+                _compare(before, empty, value_type, leaf, "f:" + key, added, modified, removed)
         elif before is None:
             value_type, leaf = child_type(owner, key)
             if not leaf and value and (key in old or key in owner.null_when_unset) and isinstance(value, list):
@@ -199,7 +203,7 @@ def _compare_maps(
             value_type, leaf = child_type(owner, key)
             _compare(before, value, value_type, leaf, "f:" + key, added, modified, removed)
     for key, value in old.items():
-        if value is not None and key not in new:
+        if key not in new and (value is not None or key not in owner.null_when_unset):
             value_type, leaf = child_type(owner, key)
             if _is_held_by_value(owner, key):
                 _compare(value, {}, value_type, leaf, "f:" + key, added, modified, removed)

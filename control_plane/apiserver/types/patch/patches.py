@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Any
 
 from argosy.control_plane.apiserver.types.decode.request_body import (
     MAX_DEPTH,
@@ -25,7 +26,7 @@ from argosy.control_plane.apiserver.types.patch.errors import (
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, invalid_patch_error
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.objects.merge_patch import apply_merge_patch
+from argosy.objects.merge_patch import apply_merge_patch, without_nulls
 from argosy.objects.types import JsonObject
 
 JSON_PATCH = "application/json-patch+json"
@@ -50,6 +51,13 @@ class Patch:
     """Messages for strict field validation about duplicate fields and unknown JSON patch members."""
     merge_document: JsonObject | None = None
     """The document of a merge or strategic merge patch. Fields that it does not mention stay unchanged."""
+
+
+def _without_nulls_in_lists(value: Any) -> Any:
+    """Return a merge patch without the null fields of its list items, which upstream drops despite RFC 7386."""
+    if isinstance(value, dict):
+        return {key: _without_nulls_in_lists(item) for key, item in value.items()}
+    return without_nulls(value)
 
 
 def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Patch:
@@ -84,6 +92,8 @@ def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Pat
         )
     duplicates = find_duplicate_fields(body, document)
     if media == MERGE_PATCH:
+        if b"null" in body:
+            document = _without_nulls_in_lists(document)
         return Patch(
             lambda obj: meta.copy(apply_merge_patch(obj, document)), strict_errors=duplicates, merge_document=document
         )

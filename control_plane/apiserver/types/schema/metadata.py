@@ -17,9 +17,11 @@ from argosy.host import Host
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, generate, meta, names
 from argosy.objects.errors import FieldError
+from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.times import rfc3339
 from argosy.objects.types import FieldPath, JsonObject
 
+_SORTED: Final = orjson.OPT_SORT_KEYS
 MAX_ANNOTATIONS_BYTES: Final = 256 << 10
 FOREGROUND_FINALIZER: Final = "foregroundDeletion"
 ORPHAN_FINALIZER: Final = "orphan"
@@ -292,9 +294,12 @@ def _stays_empty(obj: JsonObject, path: FieldPath) -> bool:
 
 def _are_equivalent(new: JsonObject, old: JsonObject, kind: Kind) -> bool:
     """Return whether two objects are equal, comparing the quantities of a built-in kind by value."""
+    if kind.custom:
+        # In Python, 1 equals 1.0 and True. Upstream counts 1.0 as a change, although it then stores 1.
+        return new == old and orjson.dumps(new, option=_SORTED) == orjson.dumps(old, option=_SORTED)
     if new == old:
         return True
-    message = None if kind.custom else message_for_kind(kind.api_version, kind.kind)
+    message = message_for_kind(kind.api_version, kind.kind)
     return message is not None and equal_by_value(new, old, message.name)
 
 
@@ -303,7 +308,7 @@ def _specification(obj: JsonObject, status: bool = False) -> JsonObject:
     return {key: value for key, value in obj.items() if key not in left_out}
 
 
-def is_noop_update(new: JsonObject, old: JsonObject) -> bool:
+def is_noop_update(new: JsonObject, old: JsonObject, *, is_custom: bool = False) -> bool:
     """Return whether a write is a no-op, ignoring resourceVersion and the timestamps in managedFields."""
     if new.keys() != old.keys():
         return False
@@ -311,7 +316,9 @@ def is_noop_update(new: JsonObject, old: JsonObject) -> bool:
         if key != "metadata" and value != old[key]:
             return False
     before, after = old["metadata"], new["metadata"]
-    return _without_bookkeeping(after) == _without_bookkeeping(before) and _owners(after) == _owners(before)
+    if _without_bookkeeping(after) != _without_bookkeeping(before) or _owners(after) != _owners(before):
+        return False
+    return not is_custom or is_json_equal(new.get("status"), old.get("status"))  # Generations cover the rest.
 
 
 def _without_bookkeeping(metadata: JsonObject) -> JsonObject:

@@ -33,6 +33,10 @@ class CheckResult:
     """Those of `errors` that are in a custom resource's embedded resources, as validation would report them."""
     empty_fields: list[FieldPath] = field(default_factory=list)
     """The paths of the lists, maps and bytes that were present but empty. The check has dropped most of them."""
+    raises_generation: bool = False
+    """True if upstream counts the write as a change, even if what it stores is the same."""
+    warning: str = ""
+    """A warning that the client gets in every mode of field validation."""
 
 
 _RESET: Final = {"v1.CertificateSigningRequest": ("spec", "status")}
@@ -82,6 +86,10 @@ class CompiledSchema:
     def strict_error(self, problems: Sequence[str]) -> ApiError:
         """Return the 400 error for unknown or duplicate fields under fieldValidation=Strict."""
         return self.decode_error(strict_decoding_message(problems))
+
+    def check_applied(self, obj: JsonObject) -> CheckResult:
+        """Do what `check` does for the result of a server-side apply."""
+        return self.check(obj)
 
     def check_or_raise(self, obj: JsonObject) -> CheckResult:
         """Check the object of a create or update. Raises ApiError 400 if a value cannot be decoded."""

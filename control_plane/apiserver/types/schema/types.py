@@ -94,6 +94,8 @@ class StructField:
     """True if Go treats the zero value (`""`, 0, false, an empty list or map) as unset and omits it."""
     writes_zero: bool = False
     """True if Go writes the zero value when the field is unset, and it is not null, so that decoding adds it."""
+    default: object = None
+    """A custom resource field's default, which identifies a list item that omits this key field."""
 
 
 ANY_TYPE = SchemaType(TypeKind.ANY, "interface {}")

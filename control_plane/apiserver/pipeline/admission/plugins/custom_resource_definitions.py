@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final
 
+import orjson
+
 from argosy.cel.string_formats import is_known_format
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
@@ -16,11 +18,14 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
     FieldValidationPlugin,
 )
 from argosy.control_plane.apiserver.pipeline.crd.names import API_APPROVAL_ANNOTATION, is_protected_group
-from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
-from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.control_plane.apiserver.types import offload
+from argosy.control_plane.apiserver.pipeline.crd.schema_validation import (
+    validate_empty_keywords,
+    validate_version_schema,
+)
+from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType
+from argosy.control_plane.apiserver.types import offload, whole_floats
 from argosy.control_plane.apiserver.types.schema.checks import CheckFunction, decoder_message
-from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry, invalid_patch_error
 from argosy.kinds.extensions.crd_validation import rewrite_shared_field_paths
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
@@ -43,24 +48,34 @@ class CrdAdmission(FieldValidationPlugin):
         self._schemas = schemas
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
-        """Decode the CRD's nested schemas. Raises ApiError 400 if one is malformed."""
+        """Decode the CRD's nested schemas. Raises ApiError 400 if one is malformed, or 422 for a patch."""
         if attributes.obj is None or not _is_crd(attributes):
             return
         versions = meta.spec(attributes.obj).get("versions") or ()
         stored = meta.spec(attributes.old or {}).get("versions") or ()
         changed = (version for version in versions if version not in stored)  # What was stored stays acceptable.
-        await offload.run_offloaded(attributes.request.size_bytes, lambda: self._decode(changed))
+        try:
+            await offload.run_offloaded(attributes.request.size_bytes, lambda: self._decode(changed))
+        except errors.ApiError as error:
+            if attributes.request.patch_type in (None, PatchType.APPLY):
+                raise
+            raise invalid_patch_error(error.message, orjson.dumps(attributes.obj).decode()) from None
 
     def _decode(self, versions: Iterable[JsonObject]) -> None:
         _, check = self._schemas.compile_definition(JSON_SCHEMA_PROPS_TYPE)
         for version in versions:
-            if not isinstance((version.get("subresources") or {}).get("status"), dict | None):
+            status = (version.get("subresources") or {}).get("status")
+            if isinstance(status, dict):
+                status.clear()  # Its type has no fields.
+            elif status is not None:
                 raise errors.bad_request(
                     "CustomResourceDefinition cannot be handled: subresources.status must be an object"
                 )
             schema = (version.get("schema") or {}).get("openAPIV3Schema")
             if isinstance(schema, dict):
                 _decode_nested(schema, check, 0)
+                if whole_floats.may_contain(orjson.dumps(schema)):
+                    version["schema"] = whole_floats.to_integers(version["schema"])
 
     async def field_errors(self, attributes: AdmissionAttributes) -> list[FieldError]:
         """Return the errors in the CRD's approval annotation and in its changed versions."""
@@ -78,6 +93,9 @@ def _validate_crd(request: ApiRequest, crd: JsonObject, old: JsonObject | None) 
     before = {each.get("name"): each for each in meta.spec(old or {}).get("versions") or ()}
     for index, version in enumerate(meta.spec(crd).get("versions") or ()):
         past = before.get(version.get("name"))
+        root = ("spec", "versions", index, "schema", "openAPIV3Schema")
+        if empty := [field[len(root) :] for field in request.empty_fields if field[: len(root)] == root]:
+            found += validate_empty_keywords(version, f"spec.versions[{index}]", empty)
         if past == version:
             continue
         found += validate_version_schema(version, f"spec.versions[{index}]", past)
@@ -131,6 +149,8 @@ def _decode_nested(schema: dict[str, Any], check: CheckFunction, depth: int) -> 
         isinstance(schema.get(name), bool | dict | None) for name in ("additionalProperties", "additionalItems")
     ):
         raise errors.bad_request("CustomResourceDefinition cannot be handled: boolean or JSON schema expected")
+    if not (isinstance(items := schema.get("items", {}), dict) or (isinstance(items, list) and items)):
+        del schema["items"]  # Go's decoder ignores any other value.
     for name in ("items", "additionalProperties", "additionalItems", "dependencies"):
         for nested in _schemas_of(schema.get(name), name):
             found = check(nested)

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+import orjson
+
 from argosy.control_plane.apiserver.types.schema.checks import CheckFunction, DecodeProblem, DecodeProblems
 from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema, SchemaRegistry
 from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, type_graph
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
 from argosy.kinds.kind import Kind
-from argosy.objects.errors import CauseType, FieldError
+from argosy.objects.errors import CauseType, FieldError, shorten
 from argosy.objects.types import JsonObject
 
 OBJECT_META_DEFINITION: Final = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
@@ -36,14 +38,42 @@ class CustomResourceSchema(CompiledSchema):
 
         Decoding covers the object's metadata and its embedded resources.
         """
+        return self._decode(obj, is_applied=False)
+
+    def check_applied(self, obj: JsonObject) -> CheckResult:
+        """Check the result of a server-side apply, which upstream prunes only after it has validated and compared it.
+
+        So a null that is not nullable is an error, and anything that is pruned raises the generation.
+        """
+        embedded_before = _encode_embedded(obj, self.node)
+        result = self._decode(obj, is_applied=True)
+        is_pruned = any(not text.startswith('unknown field "status.') for text in result.unknown_fields)
+        result.raises_generation = is_pruned or _encode_embedded(obj, self.node) != embedded_before
+        return result
+
+    def _decode(self, obj: JsonObject, *, is_applied: bool) -> CheckResult:
         result = super().check(obj)
+        if b"null" in orjson.dumps(obj):  # This is much quicker than the walk.
+            prune_and_default.drop_nulls(obj, self.node, keep_invalid=is_applied)
         result.unknown_fields += [f'unknown field "{path}"' for path in prune_and_default.prune(obj, self.node)]
+        if self.node.keeps_nested_data and (kept := next(prune_and_default.find_kept_fields(obj, self.node), "")):
+            result.warning = (
+                f'Kubernetes would prune "{shorten(kept)}", because "additionalProperties: true" keeps no nested '
+                "fields. This cluster keeps it, because an earlier release of Argosy created the cluster. "
+                "Use x-kubernetes-preserve-unknown-fields in the CRD instead."
+            )
         if self.node.has_embedded:
             result.embedded_errors = embedded.find_decode_errors(obj, self.node, self._metadata)
             result.errors += [
                 FieldError(CauseType.TYPE_INVALID, one.field, str(one)) for one in result.embedded_errors
             ]
         return result
+
+
+def _encode_embedded(obj: JsonObject, node: SchemaNode) -> bytes:
+    """Return the JSON of the metadata of the resources that are embedded outside the status."""
+    found = embedded.iter_embedded_resources(obj, node)
+    return orjson.dumps([resource.get("metadata") for path, resource in found if not path.startswith("status")])
 
 
 def _metadata_check(check: CheckFunction) -> CheckFunction:

@@ -119,15 +119,29 @@ def validate(obj: JsonObject, root: SchemaNode, old: JsonObject | None = None) -
     return found
 
 
-def _check(resource: JsonObject, path: str) -> list[FieldError]:
+def validate_default(holder: JsonObject, root: SchemaNode) -> list[FieldError]:
+    """Return errors for the apiVersion and kind of the embedded resources in a schema's default."""
+    return [
+        error for path, resource in iter_embedded_resources(holder, root) for error in _check_type(resource, path)
+    ]
+
+
+def _check_type(resource: JsonObject, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     for name, complaints in (("apiVersion", _check_api_version), ("kind", _check_kind)):
         if name not in resource:
             found.append(errors.required(f"{path}.{name}"))
             continue
         given = resource[name]
-        texts = complaints(given) if given else ["must not be empty"]
+        texts = ["must be a string"]
+        if isinstance(given, str):
+            texts = complaints(given) if given else ["must not be empty"]
         found += [errors.invalid_value(f"{path}.{name}", given, text) for text in texts]
+    return found
+
+
+def _check(resource: JsonObject, path: str) -> list[FieldError]:
+    found = _check_type(resource, path)
     given = resource.get("metadata")
     if isinstance(given, dict):
         named = {"metadata": {**given, "name": given.get("name") or "unnamed"}}

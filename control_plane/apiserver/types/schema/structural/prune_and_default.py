@@ -6,6 +6,7 @@ All functions modify a private object in place. Upstream: `pkg/apiserver/schema/
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Final
 
 from argosy.control_plane.apiserver.types.schema.checks import MAX_UNKNOWN_FIELDS
@@ -72,20 +73,68 @@ def _prune_map(
             del unknown[MAX_UNKNOWN_FIELDS:]
 
 
+def drop_nulls(value: Any, node: SchemaNode, *, keep_invalid: bool = False) -> bool:
+    """Drop the null fields that are not nullable and have no default, and return whether there were any.
+
+    With `keep_invalid`, those that have a type stay, so that validation rejects them.
+    """
+    changed = False
+    if isinstance(value, list) and node.items is not None:
+        for item in value:
+            changed |= drop_nulls(item, node.items, keep_invalid=keep_invalid)
+    elif isinstance(value, dict):
+        for key, item in list(value.items()):
+            child = node.properties.get(key) or node.additional_properties
+            if child is None or not child.schema:  # The schema is empty for `additionalProperties: true`.
+                continue
+            is_kept = child.nullable or child.has_default or (keep_invalid and (child.type or child.int_or_string))
+            if isinstance(item, dict | list):
+                changed |= drop_nulls(item, child, keep_invalid=keep_invalid)
+            elif item is None and not is_kept:
+                del value[key]
+                changed = True
+    return changed
+
+
+def find_kept_fields(value: Any, node: SchemaNode, path: str = "") -> Iterator[str]:
+    """Yield the paths that upstream would prune, but that a cluster of an earlier release keeps."""
+    if not (node.keeps_nested_data and isinstance(value, dict | list)):
+        return
+    if not node.schema:
+        unknown: list[str] = []
+        _prune(meta.copy(value), _NOTHING, path, unknown, False)
+        yield from unknown
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from find_kept_fields(item, node.items or _NOTHING, f"{path}[{index}]")
+    else:
+        for key, item in value.items():
+            child = node.properties.get(key) or node.additional_properties or _NOTHING
+            yield from find_kept_fields(item, child, child_path(path, key))
+
+
 def apply_defaults(value: Any, node: SchemaNode) -> bool:
     """Apply the schema's defaults recursively, and return whether anything changed.
 
-    A null in a non-nullable field counts as absent: it gets the default, or is dropped if there is none.
+    A null in a non-nullable field gets the default too.
     """
     if isinstance(value, dict):
         return _default_map(value, node)
     changed = False
     if isinstance(value, list) and node.items is not None:
         items = node.items
-        for item in value:
-            if isinstance(item, dict | list) and apply_defaults(item, items):
+        for index, item in enumerate(value):
+            if item is None and items.has_default and not items.nullable:
+                value[index], changed = _copy_default(items), True
+            elif isinstance(item, dict | list) and apply_defaults(item, items):
                 changed = True
     return changed
+
+
+def _copy_default(node: SchemaNode) -> Any:
+    value = meta.copy(node.default)
+    apply_defaults(value, node)
+    return value
 
 
 def _default_map(value: dict[str, Any], node: SchemaNode) -> bool:
@@ -95,21 +144,14 @@ def _default_map(value: dict[str, Any], node: SchemaNode) -> bool:
         if child.has_default and (name not in value or (value[name] is None and not child.nullable)):
             value[name] = meta.copy(child.default)
             changed = True
-    nulls: list[str] = []
     for key, item in value.items():
         found = node.properties.get(key) or additional
         if found is None:
             continue
         if item is None:
-            if found.nullable or not found.schema:  # The schema is empty for `additionalProperties: true`.
-                continue
-            if found.has_default:  # This default comes from additionalProperties.
-                value[key] = meta.copy(found.default)
+            if found.has_default and not found.nullable:  # This default comes from additionalProperties.
+                value[key] = _copy_default(found)
                 changed = True
-            else:
-                nulls.append(key)
         elif isinstance(item, dict | list) and apply_defaults(item, found):
             changed = True
-    for key in nulls:
-        del value[key]
-    return changed or bool(nulls)
+    return changed

@@ -10,6 +10,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy import versions
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.objects.types import JsonObject
 
 MAX_DEPTH: Final = 100
@@ -34,8 +36,9 @@ class SchemaNode:
     nullable: bool = False
     properties: dict[str, SchemaNode] = field(default_factory=dict)
     additional_properties: SchemaNode | None = None
-    """The node for additionalProperties. For `true` it preserves everything, whereas upstream prunes objects there.
-    """
+    """The node for additionalProperties. For `true` it has no schema, so it allows any value but no nested field."""
+    keeps_nested_data: bool = False
+    """True if `additionalProperties: true`, here or below, prunes nothing, as in clusters of earlier releases."""
     rejects_unknown_fields: bool = False
     """True if additionalProperties is false, so that unknown fields are rejected rather than pruned."""
     items: SchemaNode | None = None
@@ -78,8 +81,8 @@ def parse_schema(schema: Any, depth: int = 0) -> SchemaNode:
     node.is_embedded_resource = schema.get("x-kubernetes-embedded-resource") is True
     node.int_or_string = schema.get("x-kubernetes-int-or-string") is True
     node.atomic = schema.get("x-kubernetes-map-type") == "atomic"
-    if "default" in schema:
-        node.default, node.has_default = schema["default"], True
+    if schema.get("default") is not None:
+        node.default, node.has_default = whole_floats.to_integers(schema["default"]), True
     if node.type == "array":
         _parse_list(node, schema)
     rules = schema.get("x-kubernetes-validations")
@@ -91,6 +94,7 @@ def parse_schema(schema: Any, depth: int = 0) -> SchemaNode:
     ]
     node.has_defaults_in_subtree = node.has_default or any(child.has_defaults_in_subtree for child in children)
     node.has_embedded = node.is_embedded_resource or any(child.has_embedded for child in children)
+    node.keeps_nested_data = any(child.keeps_nested_data for child in children)
     node.has_rules = bool(node.rules) or any(child.has_rules for child in (*children, *node.all_of))
     return node
 
@@ -110,7 +114,8 @@ def _parse_children(node: SchemaNode, schema: JsonObject, depth: int) -> None:
     if isinstance(additional, dict):
         node.additional_properties = parse_schema(additional, depth + 1)
     elif additional is True:
-        node.additional_properties = SchemaNode({}, preserves_unknown_fields=True)
+        keeps = not versions.is_enabled("AdditionalPropertiesPruning")
+        node.additional_properties = SchemaNode({}, preserves_unknown_fields=keeps, keeps_nested_data=keeps)
     node.rejects_unknown_fields = additional is False
     items = schema.get("items")
     if isinstance(items, dict):

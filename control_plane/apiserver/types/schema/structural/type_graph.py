@@ -41,6 +41,8 @@ def _type(node: SchemaNode, metadata: SchemaType, preserve_unknown: bool) -> Sch
     x-kubernetes-preserve-unknown-fields.
     """
     preserve_unknown = preserve_unknown or node.preserves_unknown_fields
+    if node.type == "string" and node.schema.get("format", "byte") != "byte":
+        return SCALAR_TYPES[ScalarType.INT_OR_STRING]  # Upstream allows any scalar, and leaves it to validation.
     if node.type in _SCALARS:
         return _SCALARS[node.type]
     if node.type == "array":
@@ -53,7 +55,7 @@ def _type(node: SchemaNode, metadata: SchemaType, preserve_unknown: bool) -> Sch
 
 def _map(node: SchemaNode, metadata: SchemaType, resource: bool, preserve_unknown: bool) -> SchemaType:
     fields = {
-        name: _field(name, _type(child, metadata, preserve_unknown))
+        name: _field(name, _type(child, metadata, preserve_unknown), child.default)
         for name, child in node.properties.items()
         if not (resource and name in RESERVED_FIELDS)
     }
@@ -74,5 +76,5 @@ def _map(node: SchemaNode, metadata: SchemaType, resource: bool, preserve_unknow
     return SchemaType(TypeKind.MAP, f"map[string]{rest.go_name}", element=rest, atomic=node.atomic, untyped=untyped)
 
 
-def _field(name: str, built: SchemaType) -> StructField:
-    return StructField(name=name, type=built, is_leaf=built.is_leaf)
+def _field(name: str, built: SchemaType, default: object = None) -> StructField:
+    return StructField(name=name, type=built, is_leaf=built.is_leaf, default=default)

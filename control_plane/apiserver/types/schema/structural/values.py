@@ -8,13 +8,16 @@ as reported by apiextensions-apiserver `pkg/apiserver/validation/validation.go`.
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Callable
 from typing import Any, Final
 
 import orjson
 
+from argosy import versions
 from argosy.cel import string_formats
 from argosy.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy.control_plane.apiserver.types.schema.go_scalars import INT32_RANGE, INT64_RANGE
 from argosy.control_plane.apiserver.types.schema.structural.structure import (
     RESERVED_FIELDS,
     SchemaNode,
@@ -24,10 +27,12 @@ from argosy.control_plane.apiserver.types.schema.structural.structure import (
 )
 from argosy.objects import errors
 from argosy.objects.errors import CauseType, FieldError
+from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.types import JsonObject
 
 MISSING: Final = object()
 MAX_ERRORS: Final = 200
+MAX_EXACT_INTEGER: Final = (1 << 53) - 1
 NIL_FIELD_PATH: Final = "<nil>"
 """The field path that upstream reports for errors at the root and for failed combinators such as oneOf."""
 
@@ -39,6 +44,12 @@ _BLOCKING: Final = (
     CauseType.TOO_MANY,
     CauseType.TYPE_INVALID,
 )
+_RANGES: Final[dict[tuple[str, Any], tuple[float, float]]] = {
+    ("integer", None): INT64_RANGE,
+    ("integer", "int32"): INT32_RANGE,
+    ("number", "float"): (-3.4028235e38, 3.4028235e38),
+}
+"""The smallest and the largest value, by type and format."""
 RULES_SKIPPED_MESSAGE: Final = (
     "some validation rules were not checked because the object was invalid; "
     "correct the existing errors to complete validation"
@@ -80,7 +91,7 @@ def should_skip_cel_rules(found: list[FieldError]) -> bool:
 
 
 def _walk(value: Any, node: SchemaNode, path: str, old: Any, found: list[FieldError], root: bool = False) -> None:
-    if (old is not MISSING and old == value and type(old) is type(value)) or len(found) >= MAX_ERRORS:
+    if (old is not MISSING and type(old) is type(value) and is_json_equal(old, value)) or len(found) >= MAX_ERRORS:
         return
     checks = node.checks
     if checks is None:
@@ -102,9 +113,10 @@ def _walk(value: Any, node: SchemaNode, path: str, old: Any, found: list[FieldEr
 
 
 def _check_null(node: SchemaNode, path: str, found: list[FieldError]) -> None:
-    if node.nullable or not (node.type or node.int_or_string):
-        return
-    found.append(_wrong_type(node, path, "null"))
+    if not node.nullable and (node.type or node.int_or_string):
+        found.append(_wrong_type(node, path, "null"))
+    if node.schema.get("enum"):  # Upstream never finds null in an enum, even if that lists it.
+        node.checks[1](None, path, found)
 
 
 def _walk_map(
@@ -202,7 +214,7 @@ def _type_check(node: SchemaNode) -> ValueCheck:
         kind = type(value)
         if not wanted or kind in wanted:
             return
-        if kind is float and int in wanted and value.is_integer():
+        if kind is float and int in wanted and value.is_integer() and abs(value) <= MAX_EXACT_INTEGER:
             return
         found.append(_wrong_type(node, path, _GO_TYPES.get(kind, "unknown")))
 
@@ -213,7 +225,7 @@ def _enum(values: list[Any]) -> ValueCheck:
     shown = [value if isinstance(value, str) else orjson.dumps(value).decode() for value in values]
 
     def check(value: Any, path: str, found: list[FieldError]) -> None:
-        if not any(type(value) is type(each) and value == each for each in values):
+        if value is None or not any(is_json_equal(value, each) for each in values):
             found.append(errors.not_supported(path or NIL_FIELD_PATH, value, shown))
 
     return check
@@ -227,27 +239,33 @@ def _limit(schema: JsonObject, name: str) -> int | float | None:
 def _number_checks(schema: JsonObject, node: SchemaNode) -> list[ValueCheck]:
     low, high, step = _limit(schema, "minimum"), _limit(schema, "maximum"), _limit(schema, "multipleOf")
     above, below = schema.get("exclusiveMinimum") is True, schema.get("exclusiveMaximum") is True
-    limits = {"int32": (-(1 << 31), (1 << 31) - 1)}.get(str(schema.get("format", "")))
-    if node.type not in ("integer", "number"):
-        limits = None
-    if low is None and high is None and step is None and limits is None:
+    name = schema.get("format") if versions.is_enabled("NumericFormatValidation") else None
+    smallest, largest = _RANGES.get((node.type, name)) or _RANGES.get((node.type, None), (-math.inf, math.inf))
+    is_integer = node.type == "integer"
+    has_fractions = is_integer and any(bound % 1 for bound in (low, high, step) if bound is not None)
+    if low is None and high is None and step is None and largest == math.inf:
         return []
 
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if not isinstance(value, int | float) or isinstance(value, bool):
             return
-        if limits is not None and not limits[0] <= value <= limits[1]:
-            text = f"Checked value must be of type {node.type} with format int32 in {path}"
-            found.append(errors.invalid_value(path or NIL_FIELD_PATH, value, text))
-        if high is not None and (value >= high if below else value > high):
-            found.append(
-                _invalid(path, value, f"should be less than {'' if below else 'or equal to '}{_number(high)}")
-            )
-        if low is not None and (value <= low if above else value < low):
-            text = f"should be greater than {'' if above else 'or equal to '}{_number(low)}"
+        if has_fractions or not smallest <= value <= largest:
+            subject = "Boundary" if has_fractions else "Checked"
+            kind = f"with format {name}" if (node.type, name) in _RANGES and name else "(default format)"
+            text = f"{subject} value must be of type {node.type} {kind} in {path}"
+            found.append(errors.invalid_value(NIL_FIELD_PATH, "", text))
+        like_value = type(value)  # Upstream drops the fraction of a bound to compare an integer with it.
+        if high is not None and (value >= like_value(high) if below else value > like_value(high)):
+            text = f"should be less than {'' if below else 'or equal to '}{_number(like_value(high))}"
             found.append(_invalid(path, value, text))
-        if step and not _is_multiple(value, step):
-            found.append(_invalid(path, value, f"should be a multiple of {_number(step)}"))
+        if low is not None and (value <= like_value(low) if above else value < like_value(low)):
+            text = f"should be greater than {'' if above else 'or equal to '}{_number(like_value(low))}"
+            found.append(_invalid(path, value, text))
+        if step is not None and (factor := like_value(step)) <= 0:
+            text = f"factor MultipleOf declared for {path} must be positive: {_number(factor)}"
+            found.append(errors.invalid_value(path or NIL_FIELD_PATH, factor, text))
+        elif step is not None and not _is_multiple(value, factor):
+            found.append(_invalid(path, value, f"should be a multiple of {_number(factor)}"))
 
     return [check]
 
@@ -257,10 +275,10 @@ def _number(value: float) -> str:
 
 
 def _is_multiple(value: float, step: float) -> bool:
-    if isinstance(value, int) and isinstance(step, int):
+    if isinstance(value, int):
         return value % step == 0
     quotient = value / step
-    return abs(quotient - round(quotient)) < 1e-9
+    return abs(quotient) <= MAX_EXACT_INTEGER and math.isclose(quotient, round(quotient), rel_tol=2e-9)
 
 
 def _string_checks(schema: JsonObject) -> list[ValueCheck]:
@@ -274,7 +292,7 @@ def _string_checks(schema: JsonObject) -> list[ValueCheck]:
             checks.append(_pattern(pattern, compile_pattern(pattern)))
     name = schema.get("format")
     fits = string_formats.get_format_check(name) if isinstance(name, str) and name else None
-    if fits is not None:
+    if fits is not None and (not str(name).startswith("k8s") or versions.is_enabled("NameFormatValidation")):
         checks.append(_format(str(name), fits))
     return checks
 

@@ -80,6 +80,22 @@ async def test_some_forbidden_fields_may_not_even_be_empty(api, *, pod, field) -
     assert f"{field}: Forbidden" in (await assert_rejected(deployments.update(deployment(pod)), 422)).message
 
 
+@pytest.mark.parametrize(
+    ("plural", "obj"),
+    [
+        ("configmaps", make("v1", "ConfigMap", immutable=True, binaryData={})),
+        ("secrets", make("v1", "Secret", immutable=True, data={})),
+        ("storageclasses", make("storage.k8s.io/v1", "StorageClass", provisioner="a.b/c", parameters={})),
+    ],
+)
+@scene("with_api")
+async def test_repeating_an_empty_immutable_map_counts_as_a_change(api, *, plural, obj) -> None:
+    resource = getattr(api.client(), plural)
+    created = await resource.create(obj)
+    assert "immutable" in (await assert_rejected(resource.update(obj), 422)).message
+    assert await resource.update(created) == created
+
+
 @scene("with_api")
 async def test_an_event_of_the_core_api_has_no_event_time_in_the_events_api(api) -> None:
     involved = {"kind": "Pod", "name": "p", "namespace": "default"}

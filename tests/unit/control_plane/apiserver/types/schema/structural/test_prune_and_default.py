@@ -99,6 +99,7 @@ def test_unknown_fields_are_pruned_and_reported():
 
 def test_defaults_are_applied_recursively_and_nulls_are_dropped():
     obj = {"spec": {"known": None, "defaulted": None, "nullable": None, "list": [{}, {"x": "1"}], "map": {"a": {}}}}
+    assert prune_and_default.drop_nulls(obj, parse_schema(DEEP))
     prune_and_default.apply_defaults(obj, parse_schema(DEEP))
     assert obj["spec"] == {
         "defaulted": "d",

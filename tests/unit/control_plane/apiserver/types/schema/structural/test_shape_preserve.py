@@ -86,6 +86,12 @@ CASES = {
 }
 
 
+@pytest.fixture(autouse=True)
+def cluster_of_an_earlier_release(emulate) -> None:
+    """Let `additionalProperties: true` preserve nested data too, which such a cluster must never lose."""
+    emulate(created_by="0.5.0")
+
+
 @pytest.mark.parametrize("name", CASES)
 def test_preserve_unknown_fields_survive_pruning_and_defaulting(name):
     schema, given, kept, unknown = CASES[name]

@@ -1,0 +1,35 @@
+"""Turns floats without a fraction into integers, as Go's JSON encoder does: it writes 2.0 as `2`.
+
+Python's encoders keep the difference, and a typed client fails on `2.0` in an integer field. The encoded form is
+searched first, because that is much quicker than walking an object that has no such number.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+import orjson
+
+_WITH_ZERO_FRACTION: Final = re.compile(rb"\.0(?:[,}\]]|\Z)")
+_WITH_EXPONENT: Final = re.compile(rb"e\+?1[6-8](?:[,}\]]|\Z)")
+
+
+def may_contain(encoded: bytes) -> bool:
+    """Return whether JSON that orjson wrote may contain a float that `to_integers` would replace."""
+    return bool(_WITH_ZERO_FRACTION.search(encoded) or _WITH_EXPONENT.search(encoded))
+
+
+def to_integers(value: Any) -> Any:
+    """Return a copy of a JSON value in which each whole float that fits into 64 bits is an integer."""
+    if isinstance(value, dict):
+        return {key: to_integers(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [to_integers(item) for item in value]
+    return int(value) if isinstance(value, float) and value.is_integer() and abs(value) < 1 << 63 else value
+
+
+def encode(value: Any) -> bytes:
+    """Return the JSON for a value, with whole floats written as integers."""
+    encoded = orjson.dumps(value)
+    return orjson.dumps(to_integers(value)) if may_contain(encoded) else encoded
