@@ -1,4 +1,4 @@
-"""`python -m tests.peers.writes KUBE_APISERVER` compares generated writes of every built-in kind with upstream.
+"""`python -m tests.peers.writes KUBE_APISERVER` compares generated writes of every kind with upstream.
 
 It records kube-apiserver's responses and then sends the same requests to Argosy, which emulates that version. `etcd`
 must be on PATH. The exit code is 1 if there is a difference that known.yaml does not list, unless both servers
@@ -19,7 +19,7 @@ from pathlib import Path
 
 from tests.peers.answers import Response
 from tests.peers.comparison import Server
-from tests.peers.writes import servers
+from tests.peers.writes import custom_cases, servers
 from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
 from tests.peers.writes.differences import compare, list_leaves
 from tests.peers.writes.known import Consequence, KnownDifference, find_consequence, find_known
@@ -27,6 +27,8 @@ from tests.termination import interrupt_on_termination
 
 EMPTY_VALUES_SHARE = 0.25
 """The further requests that write empty values, as a share of `--requests`."""
+CUSTOM_RESOURCES_SHARE = 0.25
+"""The further requests for custom resources, as a share of `--requests`."""
 
 
 async def generate_cases(peer: Server, seed: int, requests: int, kinds: Sequence[str]) -> AsyncIterator[Case]:
@@ -50,6 +52,9 @@ async def generate_cases(peer: Server, seed: int, requests: int, kinds: Sequence
                 case = await record_case(CaseGenerator(peer, schemas, resource, f"s{seed}r{index}{letter}{sent}"))
                 sent += len(case.steps)
                 yield case
+    if not kinds or custom_cases.KIND in kinds:
+        async for case in custom_cases.generate_custom_cases(peer, seed, int(CUSTOM_RESOURCES_SHARE * requests)):
+            yield case
 
 
 async def record(cases: AsyncIterator[Case], path: Path) -> None:

@@ -17,10 +17,12 @@ import yaml
 from tests.peers.answers import Response, message
 from tests.peers.comparison import PATCHES, Server
 from tests.peers.objects import SEEDS, Schemas, instantiate_seed
+from tests.peers.writes.custom_schemas import CustomEditor
 from tests.peers.writes.edits import Editor, FieldPath, apply_merge_patch, field_paths, merge_patch_between
 
 ALL_SEEDS = SEEDS + yaml.safe_load(Path(__file__).with_name("seeds.yaml").read_text(encoding="utf-8"))
 NAMES = ("", "n.b", "1n", "N", "n:b", "n_b", "n b", "n-", "ñ", "n%b", "..", *("n" * size for size in (53, 64, 254)))
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 CREATES = 10
 UPDATES = 8
 EMPTY_VALUES = 8
@@ -48,6 +50,7 @@ class Resource:
     subresources: list[str]
     seeds: list[Any]
     paths: list[FieldPath]
+    crd: Any = None
 
 
 @dataclass(frozen=True)
@@ -69,6 +72,8 @@ class Case:
     collection: str
     name: str
     steps: list[Step]
+    crd: Any = None
+    """The CRD to install first, if the case is about a custom resource."""
 
 
 async def discover(peer: Server) -> tuple[Schemas, list[Resource]]:
@@ -108,6 +113,8 @@ class Session:
 
     async def __aenter__(self) -> Session:
         await self._server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": self._case.namespace}})
+        if (crd := self._case.crd) and (await self._server.ask("POST", CRDS, crd)).status == 201:
+            await self._server.wait_established(f"{CRDS}/{crd['metadata']['name']}")
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -121,7 +128,7 @@ class Session:
             if response.status != 409 or "has been modified" not in message(response):
                 break
             self._stored = (await self._server.ask("GET", self._item)).body
-        if 200 <= response.status < 300:
+        if 200 <= response.status < 300 and verb != "dry-run":
             self._stored = response.body
             if verb == "create" and self._case.kind == "CustomResourceDefinition":
                 await self._server.wait_established(self._item)  # More fields are immutable from then on.
@@ -154,12 +161,12 @@ class CaseGenerator:
     def __init__(self, peer: Server, schemas: Schemas, resource: Resource, case_id: str) -> None:
         self._resource = resource
         self._rng = random.Random(case_id)
-        self._editor = Editor(schemas, self._rng)
+        self._editor = CustomEditor(resource.crd, self._rng) if resource.crd else Editor(schemas, self._rng)
         self._seed = instantiate_seed(self._rng.choice(resource.seeds), case_id, resource.namespace)
         self._accepted = self._seed
         self._last_path: FieldPath = ()
         name = self._seed["metadata"].get("name", case_id)
-        self._case = Case(case_id, resource.kind, resource.namespace, resource.collection, name, [])
+        self._case = Case(case_id, resource.kind, resource.namespace, resource.collection, name, [], resource.crd)
         self._session = Session(peer, self._case)
 
     async def record(self) -> Case:
@@ -203,6 +210,8 @@ class CaseGenerator:
     async def _send_edits(self, verbs: tuple[str, ...], subresource: str, count: int) -> None:
         pattern = re.compile(SUBRESOURCE_FIELDS.get(subresource, "(?!status|metadata)"))
         paths = [path for path in self._resource.paths if pattern.match(".".join(path))]
+        if self._resource.crd:
+            verbs = tuple(verb for verb in verbs if verb != "strategic")  # It always fails.
         for _ in range(count):
             edited = self._accepted
             for _ in range(self._rng.choice((1, 1, 2, 3))):

@@ -10,6 +10,17 @@
   - ' Pod \S+ 403\|500 = [^<]*RuntimeClass "\.\.?" not found \| invalid resource name'
   - 'Service \S+ 422\|500 = .* \| duplicate nodePort'
   - 'CustomResourceDefinition apply/ 400\|500 = CustomResourceDefinition cannot be handled'
+  - ' CustomResource apply/\w* 422\|500 = .* \| failed to create typed patch object '
+- documented: A status update validates the embedded resources
+  consequence: stricter
+  patterns:
+  - ' CustomResource \w+/status 422\|200 only Argosy rejects status\S*\.(apiVersion|kind|metadata\.name) '
+- documented: A list is rejected for a string with a `format`
+  consequence: stricter
+  patterns:
+  - ' CustomResource(Definition)? \S+ 422\|20[01] only Argosy rejects \S+ = [^<]*must be of type string: "array"'
+  # This error always accompanies another one, which must be listed too.
+  - ' CustomResource \S+ 422\|20[01] only Argosy rejects <nil> = .*some validation rules were not checked'
 - documented: An empty list or map inside an atomic value
   consequence: ownership
   patterns:
@@ -74,6 +85,7 @@
   - 'object \.metadata\.managedFields\S+f:volumes.*f:image'
   - 'object \.metadata\.managedFields\S+f:projected\.f:sources = .* <- .*(clusterTrustBundle|podCertificate)'
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
+  - ' CustomResource \w+/status object \.metadata\.managedFields = .* \| "\(absent\)" <- .*"spec"'
   - 'ServiceCIDR replace/ object \S+peers/Update/status = .* \| "\(absent\)" <- .*"conditions"'
 - documented: a claim's `tolerations` and `distinctAttribute` are dropped
   consequence: ownership
