@@ -126,7 +126,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         return self.config.horizontal_pod_autoscaler_sync_period
 
     async def _scale(self, key: str, autoscaler: JsonObject, status: HpaStatusBuilder) -> None:
-        target = await self._target(key, autoscaler, status)
+        target = await self._target(autoscaler, status)
         if target is None:
             return
         spec = meta.spec(autoscaler)
@@ -148,7 +148,8 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
             side = "above Spec.MaxReplicas" if current > most else "below Spec.MinReplicas"
             reason = f"Current number of replicas {side}"
         else:
-            found = await self._measure(autoscaler, target, status)
+            selected = self._select_pods(autoscaler, target, status)
+            found = selected and await self._measure(autoscaler, selected, status)
             if found is None:
                 return
             proposal, metric = found
@@ -161,7 +162,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         if wanted != current:
             await self._rescale(autoscaler, target, wanted, reason, status, history)
 
-    async def _target(self, key: str, autoscaler: JsonObject, status: HpaStatusBuilder) -> ScaleTarget | None:
+    async def _target(self, autoscaler: JsonObject, status: HpaStatusBuilder) -> ScaleTarget | None:
         reference = meta.spec(autoscaler)["scaleTargetRef"]
         space = meta.namespace(autoscaler)
         try:
@@ -175,27 +176,34 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
             return None
         text = "the HPA controller was able to get the target's current scale"
         status.set_condition("AbleToScale", True, "SucceededGetScale", text)
-        text = str(meta.status(scale).get("selector") or "")
+        return ScaleTarget(resource, scale, "", [])
+
+    def _select_pods(
+        self, autoscaler: JsonObject, target: ScaleTarget, status: HpaStatusBuilder
+    ) -> ScaleTarget | None:
+        """Return the target with its selector and pods, or None if the selector is unusable.
+
+        Only metrics need the selector, so an HPA enforces its replica limits without one.
+        """
+        key, text = meta.key(autoscaler), str(meta.status(target.scale).get("selector") or "")
         if not text and is_adopted(autoscaler):  # Most triggers need no pods, so a ScaledObject needs no selector.
-            return ScaleTarget(resource, scale, "", [])
-        if not text:
-            self.events.event(autoscaler, "Warning", "SelectorRequired", "selector is required")
-            message = "the HPA target's scale is missing a selector"
-            status.set_condition("ScalingActive", False, "InvalidSelector", message)
-            return None
+            return target
+        event_reason = reason = "InvalidSelector"
         try:
-            selection = self._selections.select(key, text)
+            if not text:
+                event_reason, message = "SelectorRequired", "the HPA target's scale is missing a selector"
+            elif (selection := self._selections.select(key, text)).rivals:
+                event_reason = reason = "AmbiguousSelector"
+                names = " ".join([key, *selection.rivals])
+                message = f"pods by selector {text} are controlled by multiple HPAs: [{names}]"
+            else:
+                return target._replace(selector=selection.selector, pods=selection.pods)
         except selectors.SelectorError as error:
             message = f"couldn't convert selector into a corresponding internal selector object: {error}"
-            self.events.event(autoscaler, "Warning", "InvalidSelector", message)
-            status.set_condition("ScalingActive", False, "InvalidSelector", message)
-            return None
-        if rivals := selection.rivals:
-            message = f"pods by selector {text} are controlled by multiple HPAs: {' '.join([key, *rivals])}"
-            self.events.event(autoscaler, "Warning", "AmbiguousSelector", message)
-            status.set_condition("ScalingActive", False, "AmbiguousSelector", message)
-            return None
-        return ScaleTarget(resource, scale, selection.selector, selection.pods)
+        self.events.event(autoscaler, "Warning", event_reason, message if text else "selector is required")
+        self.events.event(autoscaler, "Warning", "FailedComputeMetricsReplicas", message)
+        status.set_condition("ScalingActive", False, reason, message)
+        return None
 
     async def _measure(
         self, autoscaler: JsonObject, target: ScaleTarget, status: HpaStatusBuilder
@@ -208,7 +216,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         allowed = get_tolerances(meta.spec(autoscaler).get("behavior"), self._defaults)
         seen: list[JsonObject] = []
         best: tuple[int, str] | None = None
-        failures: list[tuple[str, str]] = []
+        failures: list[tuple[str, str, str]] = []
         for metric in metrics:
             field = FIELD_BY_METRIC_TYPE[metric["type"]]
             try:
@@ -216,7 +224,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
                     proposal, name = await self._propose(autoscaler, metric["type"], metric[field], target, allowed)
             except (CalculationError, TimeoutError) as error:
                 error = error if error.args else CalculationError(f"no response within {METRIC_TIMEOUT_S:g} s")
-                failures.append((f"FailedGet{metric['type']}Metric", describe_error(error)))
+                failures.append((f"FailedGet{metric['type']}Metric", describe_error(error), _describe_metric(metric)))
                 self.events.event(autoscaler, "Warning", failures[-1][0], failures[-1][1])
                 continue
             seen.append(build_metric_status(metric, field, proposal))
@@ -224,11 +232,12 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
                 best = (proposal.replicas, name)
         status.metrics = seen
         if failures and (best is None or best[0] < target.replicas):
-            reason, message = failures[0]
+            reason, message, name = failures[0]
             status.set_condition(
                 "ScalingActive", False, reason, f"the HPA was unable to compute the replica count: {message}"
             )
-            counts = f"invalid metrics ({len(failures)} invalid out of {len(metrics)}), first error is: {message}"
+            first = f"failed to get {name} metric value: {message}"
+            counts = f"invalid metrics ({len(failures)} invalid out of {len(metrics)}), first error is: {first}"
             self.events.event(autoscaler, "Warning", "FailedComputeMetricsReplicas", counts)
             return None
         if best is None:
@@ -331,3 +340,16 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         text = f"the HPA controller was able to update the target scale to {wanted}"
         status.set_condition("AbleToScale", True, "SucceededRescale", text)
         self.events.event(autoscaler, "Normal", "SuccessfulRescale", f"New size: {wanted}; reason: {reason}")
+
+
+def _describe_metric(metric: JsonObject) -> str:
+    """Return how an error names one of an HPA's metrics, such as `cpu resource`."""
+    source = metric[FIELD_BY_METRIC_TYPE[metric["type"]]]
+    match metric["type"]:
+        case "Resource":
+            return f"{source['name']} resource"
+        case "ContainerResource":
+            return f"{source['container']} container"
+        case "External":
+            return f"{source['metric']['name']} external"
+    return str(metric["type"]).lower()

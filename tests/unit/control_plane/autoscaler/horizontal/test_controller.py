@@ -190,7 +190,7 @@ async def test_unavailable_metrics_hold_replicas_and_set_a_condition(world: Worl
     message = "failed to get cpu utilization: " + FakeMetrics.broken
     assert world.events("FailedGetResourceMetric") == [message]
     assert world.events("FailedComputeMetricsReplicas") == [
-        f"invalid metrics (1 invalid out of 1), first error is: {message}"
+        f"invalid metrics (1 invalid out of 1), first error is: failed to get cpu resource metric value: {message}"
     ]
     FakeMetrics.broken, FakeMetrics.usage_milli = "", 900
     await world.settle(20)
@@ -282,6 +282,11 @@ async def test_two_autoscalers_of_the_same_pods_do_nothing(world: World) -> None
     assert replicas(world) == 2
     assert condition(world, "ScalingActive", "one") == ("False", "AmbiguousSelector")
     assert condition(world, "ScalingActive", "two") == ("False", "AmbiguousSelector")
+    message = "pods by selector app=web are controlled by multiple HPAs: [default/two default/one]"
+    assert message in world.events("FailedComputeMetricsReplicas")
+    world.api.change("horizontalpodautoscalers", "default/one", {"spec": {"minReplicas": 4}})
+    await world.settle(20)
+    assert replicas(world) == 4, "the limits are enforced all the same"
 
 
 class HangingMetrics(FakeMetrics):
