@@ -169,28 +169,24 @@ class PodRunner:
                 await self._context.claims.unprepare(local.uid)
 
     def _volume_failed(self, pod_state: PodState, error: VolumeError) -> float:
-        message = self._report_volume_error(error)
-        if message:
-            self._local.status.sandbox_error = ("FailedMount", message)
+        self._report_volume_error(error)
         self._local.status.update(pod_state)
         if error.final:
             return backoff.MAX_DELAY_S
         max_s = UPSTREAM_VOLUME_RETRY_MAX_S if self._context.settings.upstream_timing else RETRY_MAX_S
         return min(max_s, RETRY_MIN_S * 2.0 ** min(self._volume_failures - 1, 8))
 
-    def _report_volume_error(self, error: VolumeError) -> str:
-        """Record a warning event on the pod for a volume that could not be set up, and return the event's message.
+    def _report_volume_error(self, error: VolumeError) -> None:
+        """Record a warning event on the pod for a volume that could not be set up.
 
         An error marked `quiet` may be transient. For the first `VOLUME_RETRIES_BEFORE_EVENT` failures it causes no
-        event, and "" is returned.
+        event.
         """
         self._volume_failures += 1
         if error.quiet and self._volume_failures <= VOLUME_RETRIES_BEFORE_EVENT:
-            return ""
-        message = error.event_message()
-        self._local.warn(error.reason, message)
+            return
+        self._local.warn(error.reason, error.event_message())
         log.info("volume is not ready", pod=meta.key(self._local.pod), volume=error.volume, error=error.message)
-        return message
 
     def _health(self, pod_state: PodState) -> ContainerHealth:
         local = self._local

@@ -38,7 +38,8 @@ def project_keys(
         if value is None:
             if source.get("optional"):
                 continue
-            raise context.error(f"references non-existent {what} key: {item['key']}")
+            subject = "configmap " if what == "config" else ""
+            raise context.error(f"{subject}references non-existent {what} key: {item['key']}")
         own: Any = item.get("mode")
         result[validate_relative_path(context, item["path"])] = ProjectedFile(
             value, mode if own is None else int(own)

@@ -318,6 +318,7 @@ def terminated_state(container: ContainerStatus, inputs: StatusInputs) -> JsonOb
     result: JsonObject = {
         "exitCode": container.exit_code,
         "reason": container.reason or ("Completed" if container.exit_code == 0 else "Error"),
+        "startedAt": rfc3339(0),  # What upstream reports for a container that failed to start.
         **times,
         **identity,
     }

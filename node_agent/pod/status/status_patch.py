@@ -15,8 +15,9 @@ _MERGED_LISTS = ("podIPs", "hostIPs")
 KUBELET_OWNED_FIELDS = (
     "phase", "qosClass", "startTime", "hostIP", "hostIPs", "podIP", "podIPs", "reason", "message",
     "initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses", "observedGeneration",
-    "resources", "allocatedResources",
+    "resources", "allocatedResources", "nominatedNodeName",
 )  # fmt: skip
+"""The kubelet never sets nominatedNodeName, and so removes it where the API server has not."""
 STANDARD_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
 KUBELET_OWNED_CONDITIONS = (*STANDARD_CONDITIONS, "DisruptionTarget", "AllContainersRestarting")
 

@@ -47,7 +47,7 @@ def test_config_map_keys_items_and_modes(tmp_path: Path) -> None:
         ({"configMap": {"name": "no"}}, 'configmap "no" not found', False),
         ({"secret": {"secretName": "no"}}, 'secret "no" not found', False),
         ({"configMap": {"name": "cfg", "items": [{"key": "z", "path": "z"}]}},
-         "references non-existent config key: z", False),
+         "configmap references non-existent config key: z", False),
         ({"configMap": {"name": "cfg", "items": [{"key": "a", "path": "../a"}]}},
          "invalid path '../a': must be relative, without '..'", False),
         ({"iscsi": {"targetPortal": "x"}}, "volume source iscsi is not supported on this node", True),

@@ -16,12 +16,14 @@ def test_patch_gives_the_exact_status_and_is_then_empty() -> None:
     pod["status"]["conditions"] = [theirs]
     pod["status"]["podIPs"] = [{"ip": "1.1.1.1"}]
     pod["status"]["message"] = "old"
+    pod["status"]["nominatedNodeName"] = "a"
     shown = make_pod_state(container("a", ContainerState.RUNNING))
     new = build_pod_status(pod, inputs(shown, ready={"a": True}, started={"a": True}))
     patch = status_patch(pod, new)
     assert patch is not None and patch["metadata"] == {"uid": "u"}
     patched = strategic_merge(pod, patch)
     assert theirs in patched["status"]["conditions"] and "message" not in patched["status"]
+    assert "nominatedNodeName" not in patched["status"]
     assert patched["status"]["podIPs"] == [{"ip": "10.244.1.2"}]
     assert status_patch(patched, new) is None
     local = meta.status(apply_status(pod, new))
