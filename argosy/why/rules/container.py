@@ -116,9 +116,8 @@ class ContainerDiagnoser:
             return self.build_finding(FindingReason.CANNOT_START, cause, [detail, runtime_error, state], next_step)
         if termination.get("reason") == "OOMKilled":
             return self._out_of_memory([f"it terminated with {describe_exit(termination)}", state, *self._logs()])
-        for probe in ("liveness", "startup"):
-            if self._was_killed_by(probe, termination):
-                return self._probe(probe, f"keeps restarting because its {probe} probe fails")
+        if killed := self._explain_kill(termination):
+            return killed
         evidence = [state, f"termination message: {message}" if message else "", *self._logs()]
         if termination.get("exitCode", 0) == 0:
             cause = "exits with code 0, but is expected to keep running"
@@ -198,6 +197,25 @@ class ContainerDiagnoser:
             for event in self.snapshot.events_for(self.pod, reason)
             if str(event["involvedObject"].get("fieldPath", "")).endswith(f"{{{self.name}}}")
         ]
+
+    def _explain_kill(self, termination: JsonObject) -> Finding | None:
+        """Return a finding if the kubelet killed the container because a probe or its postStart hook failed."""
+        by_signal = termination.get("exitCode") in (137, 143)
+        is_final = meta.spec(self.pod).get("restartPolicy") == "Never"
+        for probe in ("liveness", "startup"):
+            # If the container will not restart, its Killing event does not name the probe.
+            if is_final and by_signal and self._failure(probe):
+                return self._probe(probe, f"was killed because its {probe} probe failed")
+            if self._was_killed_by(probe, termination):
+                return self._probe(probe, f"keeps restarting because its {probe} probe fails")
+        started_s = to_unix_seconds(termination.get("startedAt"))
+        for event in self._events("FailedPostStartHook"):
+            if by_signal and to_unix_seconds(last_event_timestamp(event)) >= started_s - warnings.RECENT_S:
+                evidence = [f"state: {self.describe_state()}", *self._logs()]
+                next_step = suggest_spec_change(self.snapshot, self.pod, "fix its postStart hook")
+                cause = "was killed because its postStart hook failed"
+                return self.build_finding(FindingReason.CRASH, cause, evidence, next_step)
+        return None
 
     def _was_killed_by(self, probe: str, termination: JsonObject) -> bool:
         # Repeated events are written late or not at all, so an older event suffices for a run killed by a signal.

@@ -83,6 +83,8 @@ def diagnose_pvc(snapshot: Snapshot, claim: JsonObject) -> RuleResult:
     name = storage.pvc_class_name(claim)
     class_ = snapshot.get("StorageClass", "", name)
     if not volume and snapshot.is_known_missing("StorageClass", "", name):
+        if ("class", name) in snapshot.index("PersistentVolume", "", _volume_keys):
+            return _diagnose_static_binding(snapshot, claim, None)  # Static volumes need no StorageClass object.
         return RuleResult(phase, [_missing_class_finding(snapshot, claim, name)])
     provisioner = (class_ or {}).get("provisioner")
     if volume or not name or provisioner == storage.NO_PROVISIONER:

@@ -91,6 +91,22 @@ def _find_overlap(snapshot: Snapshot, workload: JsonObject) -> list[Finding]:
     return [Finding(FindingReason.SELECTOR, format_object_name(workload), cause, evidence, *next_step)]
 
 
+def _find_deleted_service_account(snapshot: Snapshot, workload: JsonObject) -> list[Finding]:
+    """Return a finding if a workload's pods outlive their ServiceAccount, so that none can be replaced."""
+    namespace = meta.namespace(workload)
+    name = meta.spec(meta.spec(workload).get("template") or {}).get("serviceAccountName") or "default"
+    has_pods = meta.status(workload).get("replicas") or meta.status(workload).get("currentNumberScheduled")
+    if name == "default" or not has_pods or not snapshot.is_known_missing("ServiceAccount", namespace, name):
+        return []
+    evidence = ("its pods' tokens are no longer valid, and no pod can be replaced",)
+    next_step = (
+        "create it, and restart the pods",
+        snapshot.kubectl_command(namespace, "create", "serviceaccount", name),
+    )
+    cause = f"its ServiceAccount {name} does not exist"
+    return [Finding(FindingReason.MISSING, format_object_name(workload), cause, evidence, *next_step)]
+
+
 def diagnose_workload(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
     """Diagnose a workload that keeps a number of pods running."""
     if component_pods.is_component_workload(object_kind(workload), workload):
@@ -101,6 +117,8 @@ def diagnose_workload(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
     if not has_dns_error and any(each.reason is not FindingReason.IN_PROGRESS for each in result.findings):
         return result
     found = _find_overlap(snapshot, workload)
+    if not result.findings:
+        found += _find_deleted_service_account(snapshot, workload)
     if object_kind(workload) == "StatefulSet":
         found += names.find_wrong_service_name(snapshot, workload)
     sounds_healthy = result.sounds_healthy or not result.findings

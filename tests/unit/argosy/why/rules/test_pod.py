@@ -72,6 +72,18 @@ def test_an_earlier_failure_of_a_probe_is_not_blamed_for_a_crash() -> None:
     assert "sesame" not in str(explain_first(killed, killing))
 
 
+@pytest.mark.parametrize(
+    ("reason", "message", "culprit"),
+    [("Unhealthy", "Liveness probe failed: x", "liveness probe"), ("FailedPostStartHook", "x", "postStart hook")],
+)
+def test_a_container_that_the_kubelet_killed_for_good_names_why(reason: str, message: str, culprit: str) -> None:
+    fields = {"container": {"livenessProbe": {"tcpSocket": {"port": 80}}}, "spec": {"restartPolicy": "Never"}}
+    killed, crashed = (pod(state={"state": terminated_state(code)}, **fields) for code in (143, 1))
+    warning = event(killed, reason, message)
+    assert explain_first(killed, warning).findings[0].cause.endswith(f"killed because its {culprit} failed")
+    assert "failed with exit code 1" in explain_first(crashed, warning).findings[0].cause
+
+
 def test_events_of_an_earlier_pod_of_the_same_name_are_left_out() -> None:
     starting, before = pod(state=waiting_status("ContainerCreating")), pod(metadata={"uid": "earlier"})
     assert (

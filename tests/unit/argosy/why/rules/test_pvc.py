@@ -30,6 +30,13 @@ def test_each_volume_says_why_it_does_not_fit() -> None:
     assert evidence[-2:] == ("pv/small: requested PV is too small", "pv/taken: Released, claimed by PVC a/b")
 
 
+def test_a_class_that_only_static_volumes_name_is_not_missing() -> None:
+    spec = {"storageClassName": "manual", "claimRef": {"namespace": "a", "name": "b"}, **MODES}
+    taken = build_object("PersistentVolume", "taken", spec=spec, status={"phase": "Released"})
+    (finding,) = explain_first(claim("manual"), taken, complete=["StorageClass"]).findings
+    assert finding.evidence[-1] == "pv/taken: Released, claimed by PVC a/b"
+
+
 def test_terminating_pvc_names_the_pod_that_uses_it() -> None:
     going = claim(
         "", metadata={"deletionTimestamp": timestamp_ago(60), "finalizers": ["kubernetes.io/pvc-protection"]}

@@ -31,6 +31,14 @@ def test_stuck_rollout_is_unhealthy_although_old_pods_are_ready() -> None:
     assert [each.reason for each in explanation.findings] == [FindingReason.IMAGE]
 
 
+def test_ready_pods_do_not_hide_a_deleted_service_account() -> None:
+    web, *rest = deployment(running_status())
+    web["spec"]["template"], web["status"]["replicas"] = {"spec": {"serviceAccountName": "robot"}}, 1
+    (finding,) = explain_first(web, *rest, complete=["ServiceAccount"]).findings
+    assert finding.cause == "its ServiceAccount robot does not exist"
+    assert explain_first(web, *rest, build_object("ServiceAccount", "robot")).is_healthy
+
+
 def test_replaced_or_terminating_pods_are_not_problems() -> None:
     objects = deployment(running_status())
     evicted = pod(
