@@ -86,7 +86,8 @@ class EventCorrelator:
         alike = source + _cache_key([event["reason"], event["reportingComponent"]])
         key = alike + _cache_key([involved.get("fieldPath", ""), event["message"]])
         if self._should_aggregate(alike, event["message"], now_s):
-            event = {**event, "message": f"(combined from similar events): {event['message']}"}
+            message = f"(combined from similar events): {event['message']}"
+            event = {**event, "message": message, "reportingComponent": "", "reportingInstance": ""}
             key = alike
         if before := _lru_get(self._written, key):
             name, count, first = before

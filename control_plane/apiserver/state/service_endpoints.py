@@ -37,7 +37,7 @@ class ServiceResolver:
         """
         entry = self._services.get(f"{namespace}/{name}")
         if entry is None:
-            raise errors.not_found("", "services", name)
+            raise errors.not_found("", "service", name)  # Upstream's listers use the singular.
         spec = meta.spec(entry.obj)
         if spec.get("type") == "ExternalName":
             return [(str(spec.get("externalName")), port)]

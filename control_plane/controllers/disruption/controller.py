@@ -30,9 +30,9 @@ from argosy.objects.types import JsonObject
 from argosy.work_queue import WorkQueue, run_workers
 
 UNMANAGED_PODS_MESSAGE: Final = (
-    "Pods selected by this PodDisruptionBudget were found to be unmanaged. As a result, the status of the PDB cannot "
-    "be calculated correctly, which may result in undefined behavior. To account for these pods please set "
-    '".spec.minAvailable" field of the PDB to an integer value.'
+    "Pods selected by this PodDisruptionBudget (selector: {}) were found to be unmanaged. As a result, the status of "
+    "the PDB cannot be calculated correctly, which may result in undefined behavior. To account for these pods "
+    'please set ".spec.minAvailable" field of the PDB to an integer value.'
 )
 DELETION_TIMEOUT_S: Final = 120.0
 """The time after which an evicted pod that is still not terminating can count as healthy again."""
@@ -151,7 +151,7 @@ class DisruptionController(Controller):
         if not pods:
             self.events.event(pdb, "Normal", "NoPods", "No matching pods found")
         if unmanaged and needs_owner_scale(meta.spec(pdb)):
-            self.events.event(pdb, "Warning", "UnmanagedPods", UNMANAGED_PODS_MESSAGE)
+            self.events.event(pdb, "Warning", "UnmanagedPods", UNMANAGED_PODS_MESSAGE.format(_format_selector(pdb)))
         disrupted, requeue_s = pending_disruptions(meta.status(pdb).get("disruptedPods") or {}, pods, now)
         healthy = sum(
             pod_status.is_ready(pod) and not meta.is_deleting(pod) and meta.name(pod) not in disrupted for pod in pods
@@ -220,7 +220,8 @@ class DisruptionController(Controller):
         return await self._owner_scale(above, space)
 
     async def _write(self, pdb: JsonObject, status: JsonObject, condition: JsonObject) -> None:
-        condition = {**condition, "observedGeneration": meta.generation(pdb)}
+        if generation := status.get("observedGeneration"):  # A failed sync observes no new generation.
+            condition = {**condition, "observedGeneration": generation}
         status["conditions"] = conditions.with_condition(status.get("conditions") or (), condition)
         if not semantically_equal(status, meta.status(pdb)):
             await self.writer(POD_DISRUPTION_BUDGETS).update_status({**pdb, "status": status})
@@ -232,6 +233,21 @@ def _selector(pdb: JsonObject) -> selectors.Selector:
         return selectors.from_label_selector(meta.spec(pdb).get("selector"))
     except selectors.SelectorError:
         return selectors.NOTHING
+
+
+def _format_selector(pdb: JsonObject) -> str:
+    """Format the PDB's selector as its generated `String` method does in Go."""
+    selector = meta.spec(pdb).get("selector") or {}
+    labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))
+    expressions = "".join(
+        f"LabelSelectorRequirement{{Key:{each['key']},Operator:{each['operator']},"
+        f"Values:[{' '.join(each.get('values') or ())}],}},"
+        for each in selector.get("matchExpressions") or ()
+    )
+    return (
+        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
+        f"MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
+    )
 
 
 def seconds_until_stale(pod: JsonObject, now: float) -> float | None:

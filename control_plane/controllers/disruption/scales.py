@@ -34,13 +34,13 @@ class ScaleReader:
         plural = await self._plural(group, version, kind)
         built_in = KINDS.get_by_kind(group, kind)
         if built_in is not None and built_in.subresource("scale") is None:
-            raise _no_scale_error(group, version, plural)
+            raise _no_scale_error(group, plural)
         resource = self._client.resource(group, version, plural)
         try:
             scale = await resource.get(str(owner.get("name")), namespace=namespace, subresource="scale")
         except ApiError as error:
             if error.code == 404 and "the server could not find" in error.message:
-                raise _no_scale_error(group, version, plural) from None
+                raise _no_scale_error(group, plural) from None
             if error.code == 404:
                 return None
             raise
@@ -54,13 +54,10 @@ class ScaleReader:
             self._known = index_by_kind(await discover_all_versions(self._client))
         found = self._known.get((group, kind), {}).get(version)
         if found is None:
-            raise ScaleError(f'no matches for kind "{kind}" in version "{_api_version(group, version)}"')
+            api_version = f"{group}/{version}".lstrip("/")
+            raise ScaleError(f'no matches for kind "{kind}" in version "{api_version}"')
         return found.plural
 
 
-def _api_version(group: str, version: str) -> str:
-    return f"{group}/{version}" if group else version
-
-
-def _no_scale_error(group: str, version: str, plural: str) -> ScaleError:
-    return ScaleError(f"{_api_version(group, version)}, Resource={plural} does not implement the scale subresource")
+def _no_scale_error(group: str, plural: str) -> ScaleError:
+    return ScaleError(f"{plural}.{group}".rstrip(".") + " does not implement the scale subresource")

@@ -129,7 +129,8 @@ class NamespaceController(Controller):
             remains.discovery_error = error.message
             return
         if found.stale:
-            remains.discovery_error = "unable to retrieve the complete list of server APIs: " + ", ".join(found.stale)
+            failures = ", ".join(f"{each}: stale GroupVersion discovery: {each}" for each in sorted(found.stale))
+            remains.discovery_error = f"unable to retrieve the complete list of server APIs: {failures}"
         content = [each for each in found.resources if each.namespaced and {"delete", "list"} <= each.verbs]
         pods = [each for each in content if not each.group and each.plural == "pods"]
         for each in pods:

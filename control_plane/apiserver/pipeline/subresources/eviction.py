@@ -97,8 +97,10 @@ def _find_blocking_pdb(context: HandlerContext, pod: JsonObject, request: ApiReq
         and meta.spec(entry.obj).get("selector") is not None
     ]
     if len(found) > 1:
-        raise errors.internal(
-            "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+        raise errors.status_error(
+            500,
+            "",
+            "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
         )
     if not found:
         return None

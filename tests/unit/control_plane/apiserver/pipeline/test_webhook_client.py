@@ -115,7 +115,7 @@ async def test_missing_service_endpoints_or_port_are_named_in_the_error(api, *, 
     async with https_server(tmp_path) as server:
         await expose_as_service(api, server, "empty", addresses=())
         client, _ = make_client(api)
-        assert await call_error_message(client, service_client_config(server)) == POST + 'services "hook" not found'
+        assert await call_error_message(client, service_client_config(server)) == POST + 'service "hook" not found'
         text = await call_error_message(client, service_client_config(server, name="empty"))
         assert text.endswith('no endpoints available for service "empty"')
         text = await call_error_message(client, service_client_config(server, name="empty", port=8443))

@@ -88,7 +88,7 @@ async def test_eviction_respects_the_pdb_and_fails_with_multiple_pdbs(cluster: C
     other = make_pdb(minAvailable=1)
     other["metadata"]["name"] = "other"
     await cluster.create(PDBS, other)
-    with pytest.raises(ApiError, match="more than one PodDisruptionBudget") as refused:
+    with pytest.raises(ApiError, match=r"^This pod has more than one PodDisruptionBudget") as refused:
         await evict(cluster, "a")
     assert refused.value.code == 500
     await cluster.delete(PDBS, "default/other")

@@ -104,7 +104,7 @@ async def test_pdb_reports_that_jobs_have_no_scale_subresource(cluster: Cluster)
     await cluster.settle(5)
     assert (await status(cluster)).get("disruptionsAllowed", 0) == 0
     [message] = await cluster.events("CalculateExpectedPodCountFailed")
-    assert message.endswith("batch/v1, Resource=jobs does not implement the scale subresource")
+    assert message.endswith("jobs.batch does not implement the scale subresource")
     await cluster.patch(PDBS, "default/web", {"spec": {"maxUnavailable": None, "minAvailable": 1}})
     await cluster.settle(5)
     assert (await status(cluster))["disruptionsAllowed"] == 1, "a number needs no scale"
