@@ -1,0 +1,19 @@
+"""The scenarios, by subject."""
+
+from tests.peers.scenarios.catalog import (
+    containers,
+    deletion,
+    lifecycle,
+    missing_targets,
+    owners,
+    selectors,
+    workloads,
+)
+from tests.peers.scenarios.session import Scenario
+
+SCENARIOS = {
+    value.name: value
+    for module in (workloads, lifecycle, owners, deletion, selectors, missing_targets, containers)
+    for value in vars(module).values()
+    if isinstance(value, Scenario)
+}
