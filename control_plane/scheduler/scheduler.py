@@ -36,8 +36,8 @@ from argosy.control_plane.scheduler.metrics import SchedulerMetrics
 from argosy.control_plane.scheduler.placer import ProfileRunner, UnschedulableResult
 from argosy.control_plane.scheduler.queue import ClusterEvent, QueuedPod, SchedulingQueue
 from argosy.control_plane.scheduler.writer import REASON_SCHEDULER_ERROR, PendingBinding, Preemption, SchedulerWriter
-from argosy.daemon.event_series import EventSeriesRecorder
 from argosy.election import LeaderElector, LeaseConfig
+from argosy.event_series import EventSeriesRecorder
 from argosy.host import Host
 from argosy.informer import InformerFactory
 from argosy.objects import meta

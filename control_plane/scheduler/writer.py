@@ -16,7 +16,7 @@ from argosy import logs
 from argosy.client import Client, PatchType
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import PREEMPTION_REASON
-from argosy.daemon.event_series import EventSeriesRecorder
+from argosy.event_series import EventSeriesRecorder
 from argosy.host import Host
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError, unavailable

@@ -15,8 +15,8 @@ from argosy import logs
 from argosy.base.well_known import POD_BRIDGE
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.entry import Runnable, build_client, run_together, run_until_signal
-from argosy.daemon.event_series import EventSeriesRecorder
 from argosy.daemon.flags import parse
+from argosy.event_series import EventSeriesRecorder
 from argosy.host import real_host
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.command import RECENT_WRITER_PIDS, CommandError

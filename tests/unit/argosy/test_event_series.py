@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
-from argosy.daemon.event_series import MAX_NOTE_BYTES, SERIES_IDLE_S, EventSeriesRecorder
+from argosy.event_series import MAX_NOTE_BYTES, SERIES_IDLE_S, EventSeriesRecorder
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
