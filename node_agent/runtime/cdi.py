@@ -142,7 +142,7 @@ def _edited(config: rt.ContainerConfig, edits: JsonObject, made: str) -> rt.Cont
         name, equals, value = variable.partition("=")
         if not name or not equals:
             raise ValueError(f'invalid environment variable "{variable}"')
-        # Not last: crun adds no HOME for an unknown user, and Kubernetes' tests overlook the last line of `env`.
+        # Not last: Kubernetes' tests overlook the last line of `env`.
         env = {name: value, **env} | {name: value}
     mounts = {item.container_path: item for item in (*config.mounts, *map(_mount, edits.get("mounts") or ()))}
     added = [_node(node, made) for node in edits.get("deviceNodes") or ()]

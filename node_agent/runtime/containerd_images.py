@@ -1,17 +1,21 @@
 """Exposes images' files for `image` volumes through containerd's snapshots, since CRI can only from containerd 2.1.
 
 Each volume is a view snapshot of the image's top layer. A GC root label keeps containerd from collecting it and the
-layers below, even if the image is deleted.
+layers below, even if the image is deleted. A short-lived view also shows which users an image knows.
 """
 
 from __future__ import annotations
 
 import json
+import os
+import re
+import stat
 from typing import Final
 
 from argosy.node_agent.runtime.interface import UNSUPPORTED, FilesystemMount, RuntimeFailure
 from argosy.pb import containerd_snapshots_pb2 as pb
 from argosy.pb import cri_pb2
+from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 from argosy.wire.rpc import Channel, Code, RpcError
 
 SNAPSHOTS_SERVICE: Final = "/containerd.services.snapshots.v1.Snapshots/"
@@ -20,6 +24,8 @@ SNAPSHOTTER_PLUGIN_PREFIX: Final = "io.containerd.snapshotter.v1."
 GC_ROOT_LABEL: Final = "containerd.io/gc.root"
 POD_LABEL: Final = "argosy.dev/pod-uid"
 CALL_TIMEOUT_S: Final = 15.0
+MAX_PASSWD_BYTES: Final = 1 << 20
+_PASSWD_UID: Final = re.compile(rb"^[^:\n]*:[^:\n]*:0*(\d{1,10}):", re.MULTILINE)
 
 
 def image_chain_id(status: cri_pb2.ImageStatusResponse) -> str:
@@ -28,6 +34,37 @@ def image_chain_id(status: cri_pb2.ImageStatusResponse) -> str:
         return str(json.loads(status.info["info"])["chainID"])
     except (KeyError, TypeError, ValueError):
         raise RuntimeFailure("this container runtime does not mount images", UNSUPPORTED) from None
+
+
+def image_sets_home(status: cri_pb2.ImageStatusResponse) -> bool:
+    """Return whether the image's own variables, according to a verbose status, include HOME or are unknown."""
+    try:
+        variables = json.loads(status.info["info"])["imageSpec"]["config"].get("Env") or ()
+        return any(variable.startswith("HOME=") for variable in variables)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        return True
+
+
+def read_passwd_uids(view: FilesystemMount) -> frozenset[int] | None:
+    """Return the UIDs in an image's /etc/passwd, which is read from the layers without mounting them.
+
+    Return None if that cannot be done, as for a link, which resolves only inside a container. May raise OSError.
+    """
+    lower = [option.removeprefix("lowerdir=") for option in view.options if option.startswith("lowerdir=")]
+    if view.type != "bind" and not (view.type == "overlay" and lower):
+        return None
+    for layer in lower[0].split(":") if lower else [view.source]:
+        if os.path.islink(f"{layer}/etc"):
+            return None
+        try:
+            found = os.lstat(f"{layer}/etc/passwd")
+        except FileNotFoundError:
+            continue
+        if not stat.S_ISREG(found.st_mode) or found.st_size > MAX_PASSWD_BYTES:
+            return None
+        with open(f"{layer}/etc/passwd", "rb") as passwd:
+            return frozenset(map(int, _PASSWD_UID.findall(passwd.read())))
+    return frozenset()
 
 
 def snapshotter_name(usage: cri_pb2.ImageFsInfoResponse) -> str:
@@ -64,6 +101,17 @@ class SnapshotsClient:
             body = await self._call("Mounts", again.SerializeToString())
         (mount,) = pb.MountsResponse.FromString(body).mounts
         return FilesystemMount(mount.type, mount.source, tuple(mount.options))
+
+    async def find_uids(self, layers: str) -> frozenset[int] | None:
+        """Return `read_passwd_uids` for the image with this chain ID. Raises RpcError or OSError on failure.
+
+        Calls must not overlap, because each also removes the views that an interrupted one has left.
+        """
+        view = await self.create_view(layers, "users", layers.rpartition(":")[2])
+        try:
+            return await call_with_timeout(view.source, FILESYSTEM_TIMEOUT_S, read_passwd_uids, view)
+        finally:
+            await self.remove_pod_views("users")
 
     async def remove_pod_views(self, pod_uid: str) -> None:
         """Remove all the read-only image snapshots that were created for a pod's volumes. Raises RpcError on

@@ -41,6 +41,7 @@ CALL_TIMEOUT_S = 120.0
 """Upstream's --runtime-request-timeout."""
 READ_TIMEOUT_S = 15.0
 STATS_TIMEOUT_S = 5.0
+MAX_CACHED_IMAGES = 256
 STOP_ATTEMPTS = 5
 """A stop that races with the container's own exit can fail with `ttrpc: closed`."""
 
@@ -71,6 +72,9 @@ class CriRuntime:
         """The timeout of the calls that change something, except image pulls."""
         self._channel = channel
         self._group_files = cgroup_settings or {}
+        self._image_uids: dict[str, frozenset[int] | None] = {}
+        """The results of `_find_uids` by image ID."""
+        self._image_uids_lock = asyncio.Lock()
 
     async def call(
         self,
@@ -174,6 +178,8 @@ class CriRuntime:
         """
         if config.cdi_devices and not cdi.has_native_support(*await self.version()):
             config = cdi.inject_devices(config)
+        if runc_rules.needs_default_home(config) and (uids := await self._find_uids(config.image)) is not None:
+            config = runc_rules.add_default_home(config, uids)
         request = pb.CreateContainerRequest(
             pod_sandbox_id=sandbox_id,
             config=container_config_to_proto(await runc_rules.enforce(config), self._group_files),
@@ -304,10 +310,7 @@ class CriRuntime:
     @finish_despite_cancel
     async def prepare_image_volume(self, image_id: str, pod_uid: str, volume: str) -> rt.FilesystemMount:
         """Create a read-only snapshot of an image for the pod's `image` volume, and return how to mount it."""
-        request = pb.ImageStatusRequest(image=pb.ImageSpec(image=image_id), verbose=True)
-        status = await self.call(
-            "ImageStatus", request, pb.ImageStatusResponse, timeout_s=READ_TIMEOUT_S, service=IMAGE_SERVICE
-        )
+        status = await self._verbose_image_status(image_id)
         layers, snapshots = containerd_images.image_chain_id(status), await self._snapshots()
         try:
             return await snapshots.create_view(layers, pod_uid, volume)
@@ -326,6 +329,27 @@ class CriRuntime:
         except rt.RuntimeFailure as failure:
             if failure.reason != rt.UNSUPPORTED:
                 raise
+
+    async def _find_uids(self, image_id: str) -> frozenset[int] | None:
+        """Return the UIDs in the image's /etc/passwd, or None if the image sets HOME itself or cannot be read."""
+        async with self._image_uids_lock:
+            if image_id not in self._image_uids:
+                try:
+                    status, uids = await self._verbose_image_status(image_id), None
+                    if not containerd_images.image_sets_home(status):
+                        uids = await (await self._snapshots()).find_uids(containerd_images.image_chain_id(status))
+                except (rt.RuntimeFailure, RpcError, OSError):
+                    return None  # The OCI runtime then chooses HOME, and reports what is wrong with the image.
+                if len(self._image_uids) >= MAX_CACHED_IMAGES:
+                    self._image_uids.clear()
+                self._image_uids[image_id] = uids
+            return self._image_uids[image_id]
+
+    async def _verbose_image_status(self, image_id: str) -> pb.ImageStatusResponse:
+        request = pb.ImageStatusRequest(image=pb.ImageSpec(image=image_id), verbose=True)
+        return await self.call(
+            "ImageStatus", request, pb.ImageStatusResponse, timeout_s=READ_TIMEOUT_S, service=IMAGE_SERVICE
+        )
 
     async def _is_unpacking(self) -> bool:
         return await (await self._snapshots()).is_unpacking()

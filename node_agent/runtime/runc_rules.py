@@ -3,6 +3,8 @@
 Nodes prefer crun, which is more forgiving: it truncates a variable at a NUL byte, and creates mount points inside
 read-only mounts. A container that breaks one of runc's rules is created with a command that cannot exist, so that any
 runtime records a StartError for it. An annotation holds the real cause, which replaces the runtime's message.
+
+runc also sets HOME to / for a user without an entry in /etc/passwd, whereas some versions of crun leave it unset.
 """
 
 from __future__ import annotations
@@ -10,7 +12,7 @@ from __future__ import annotations
 import os
 import posixpath
 import stat
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -34,6 +36,18 @@ async def enforce(config: ContainerConfig) -> ContainerConfig:
     annotations = {**config.annotations, START_ERROR_ANNOTATION: _MESSAGE_PREFIX + cause}
     # With its mounts, crun would create the missing mount point, and the next attempt would succeed.
     return replace(config, command=[IMPOSSIBLE_COMMAND], args=[], env=[], mounts=[], annotations=annotations)
+
+
+def needs_default_home(config: ContainerConfig) -> bool:
+    """Return whether the container's HOME depends only on its image and on a numeric user."""
+    targets = {posixpath.normpath("/" + mount.container_path.lstrip("/")) for mount in config.mounts}
+    has_home = any(name == "HOME" for name, _ in config.env)
+    return config.security.run_as_user is not None and not has_home and not targets & {"/etc", "/etc/passwd"}
+
+
+def add_default_home(config: ContainerConfig, known_uids: Collection[int]) -> ContainerConfig:
+    """Return `config` with runc's default HOME, unless its user is one of those in the image's /etc/passwd."""
+    return config if config.security.run_as_user in known_uids else replace(config, env=[*config.env, ("HOME", "/")])
 
 
 def _find_nul_byte(config: ContainerConfig) -> str:

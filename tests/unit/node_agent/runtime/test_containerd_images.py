@@ -2,24 +2,32 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
 
 import pytest
 
+from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.interface import UNSUPPORTED, FilesystemMount, RuntimeFailure
 from argosy.pb import containerd_snapshots_pb2 as snapshots_pb
 from argosy.pb import cri_pb2 as pb
 from argosy.wire.rpc import Code, Metadata, RpcError
-from tests.scene import scene, virtual_time
+from tests.scene import real_time, scene, virtual_time
 
 SNAPSHOTTER_DIR = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs"
+SANDBOX = rt.SandboxConfig("web", "default", "uid-1", 0, "web", "/logs", "", None)
 
 
 class FakeContainerd:
     """A fake channel to a containerd that has one image."""
 
-    def __init__(self, info: str = '{"chainID": "sha256:top"}') -> None:
+    def __init__(self, info: str = '{"chainID": "sha256:top"}', layers: str = "/1:/2") -> None:
+        self._layers = layers
+        self.homes: list[bytes | None] = []
+        """The HOME of each container that was created."""
         self._info = info
         self.views: dict[str, tuple[str, dict[str, str]]] = {}
         """The parent layer and labels of each snapshot view, by key."""
@@ -31,6 +39,10 @@ class FakeContainerd:
         if name == "ImageStatus":
             assert pb.ImageStatusRequest.FromString(request).verbose
             return bytes(pb.ImageStatusResponse(info={"info": self._info}).SerializeToString())
+        if name == "CreateContainer":
+            variables = pb.CreateContainerRequest.FromString(request).config.envs
+            self.homes.append({item.key: item.value for item in variables}.get("HOME"))
+            return b""
         if name == "ImageFsInfo":
             usage = pb.FilesystemUsage(fs_id=pb.FilesystemIdentifier(mountpoint=SNAPSHOTTER_DIR))
             return bytes(pb.ImageFsInfoResponse(image_filesystems=[usage]).SerializeToString())
@@ -44,7 +56,7 @@ class FakeContainerd:
         if name == "Remove":
             del self.views[asked.key]
             return b""
-        files = snapshots_pb.FileSystem(type="overlay", source="overlay", options=["lowerdir=/1:/2"])
+        files = snapshots_pb.FileSystem(type="overlay", source="overlay", options=[f"lowerdir={self._layers}"])
         return bytes(snapshots_pb.MountsResponse(mounts=[files]).SerializeToString())
 
     async def stream(
@@ -81,3 +93,41 @@ async def test_image_volumes_are_unsupported_on_other_runtimes() -> None:
     with pytest.raises(RuntimeFailure, match="does not mount images") as caught:
         await CriRuntime(FakeContainerd(info="")).prepare_image_volume("sha256:a", "uid-1", "files")
     assert caught.value.reason == UNSUPPORTED
+
+
+@pytest.mark.parametrize(
+    ("uid", "top", "image_env", "changes", "home"),
+    [
+        (1000, None, [], {}, b"/"),
+        (7, None, [], {}, None),
+        (7, "app:x:1000:7::/app:", [], {}, b"/"),
+        (1000, "app:x:1000:7::/app:", [], {}, None),
+        (1000, Path("/elsewhere"), [], {}, None),
+        (1000, None, ["HOME=/image"], {}, None),
+        (1000, None, [], {"env": [("HOME", "/own")]}, b"/own"),
+        (1000, None, [], {"mounts": [rt.Mount("/etc/passwd", "/accounts")]}, None),
+    ],
+)
+@scene(real_time)
+async def test_home_is_the_root_only_for_a_user_that_the_image_does_not_know(
+    *,
+    uid: int,
+    top: str | Path | None,
+    image_env: list[str],
+    changes: dict[str, Any],
+    home: bytes | None,
+    tmp_path: Path,
+) -> None:
+    """`top` is the upper layer's /etc/passwd: its text, the target of a link, or None."""
+    for layer in ("top", "base"):
+        (tmp_path / layer / "etc").mkdir(parents=True)
+    (tmp_path / "base/etc/passwd").write_text("root:x:0:0::/root:\nlp:x:7:1000::/lp:\n")
+    if isinstance(top, Path):
+        (tmp_path / "top/etc/passwd").symlink_to(top)
+    elif top:
+        (tmp_path / "top/etc/passwd").write_text(top)
+    info = json.dumps({"chainID": "sha256:top", "imageSpec": {"config": {"Env": image_env}}})
+    containerd = FakeContainerd(info, f"{tmp_path}/top:{tmp_path}/base")
+    config = rt.ContainerConfig("main", 0, "sha256:a", "a", security=rt.SecurityContext(run_as_user=uid), **changes)
+    await CriRuntime(containerd).create_container("sandbox", config, SANDBOX)
+    assert (containerd.homes, containerd.views) == ([home], {})
