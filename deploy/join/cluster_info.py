@@ -57,6 +57,7 @@ class ClusterInfo:
     kubernetes_version: str = versions.DEFAULT_VERSION
     feature_gates: tuple[str, ...] = ()
     created_by: str = versions.RELEASE
+    upstream_timing: bool = False
 
 
 def build_config_map(info: ClusterInfo) -> JsonObject:
@@ -88,6 +89,7 @@ def build_config_map(info: ClusterInfo) -> JsonObject:
             "kubernetes-version": info.kubernetes_version,
             "feature-gates": ",".join(info.feature_gates),
             "created-by": info.created_by,
+            **({"upstream-timing": "true"} if info.upstream_timing else {}),
         },
     }
 
@@ -116,6 +118,7 @@ def parse_config_map(obj: JsonObject) -> ClusterInfo:
             kubernetes_version=features.version,
             feature_gates=features.switches,
             created_by=features.created_by,
+            upstream_timing=data.get("upstream-timing") == "true",
         )
     except (KeyError, IndexError, TypeError, ValueError, binascii.Error) as error:
         raise ClusterInfoError(

@@ -301,6 +301,7 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
         kubernetes_version=config.kubernetes_version,
         feature_gates=config.feature_gates,
         created_by=config.created_by,
+        upstream_timing=config.upstream_timing,
     )
     await retry_until_done(partial(_publish, api, info), "cannot publish the ConfigMap cluster-info", timeout_s)
 

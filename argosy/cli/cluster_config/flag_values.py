@@ -21,6 +21,13 @@ CNI_HELP = (
     " (install your own CNI plugin). [default: auto]"
 )
 PROXY_MODE_HELP = "kube-proxy mode: iptables, nftables, ipvs, or none to run your own Service proxy."
+UpstreamTimingOption = Annotated[
+    bool,
+    typer.Option(
+        "--upstream-timing",
+        help="Also wait where Argosy is otherwise quicker than Kubernetes, as before mounted ConfigMaps change.",
+    ),
+]
 FlagOption = Annotated[
     list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
 ]

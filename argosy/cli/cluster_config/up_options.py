@@ -87,13 +87,7 @@ class UpOptions:
     ip_family: IpFamilyOption = ""
     kubernetes_version: KubernetesVersionOption = ""
     feature_gates: FeatureGatesOption = None
-    upstream_timing: Annotated[
-        bool,
-        typer.Option(
-            "--upstream-timing",
-            help="Also wait where Argosy is otherwise quicker than Kubernetes, as before mounted ConfigMaps change.",
-        ),
-    ] = False
+    upstream_timing: flag_values.UpstreamTimingOption = False
     node_group: Annotated[list[str] | None, typer.Option(help=node_groups.NODE_GROUP_HELP)] = None
     hollow_nodes: Annotated[
         int | None,

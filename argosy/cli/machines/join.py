@@ -49,6 +49,7 @@ def join(
     cloud: node_options.CloudOption = "",
     metadata_url: node_options.MetadataUrlOption = "",
     proxy_mode: Annotated[str, typer.Option(help=flag_values.PROXY_MODE_HELP)] = "iptables",
+    upstream_timing: flag_values.UpstreamTimingOption = False,
     registry: flag_values.RegistryOption = None,
     flag: flag_values.FlagOption = None,
     kubelet_config: kubelet_file.KubeletConfigOption = "",
@@ -63,7 +64,7 @@ def join(
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.network import host_addresses
-    from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
+    from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig, load_config
     from argosy.deploy.spec.layout import Layout
 
     preflight.check_root()
@@ -79,8 +80,11 @@ def join(
     kubelet_flags = kubelet_file.read_kubelet_flags(kubelet_config)
     local_config = ClusterConfig(name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode)
     local_config = replace(local_config, registries=registries, flags=extra_flags, kubelet=kubelet_flags)
+    local_config = replace(local_config, upstream_timing=upstream_timing)
     kubelet_file.check_kubelet_settings(local_config, own)
     with transitions.begin_change(layout, unfinished.START_COMMANDS) as change:
+        if upstream_timing and (existing := load_config(layout)) is not None:
+            flag_values.reject_conflicting_flags(existing, ("--upstream-timing", True, existing.upstream_timing))
         if _resume_or_rejoin(layout, address, parsed, progress, change):
             return
         _remove_leftovers(layout, progress)
@@ -252,6 +256,7 @@ def _member_config(local_config: ClusterConfig, cluster: ClusterInfo) -> Cluster
         cluster_dns=cluster.cluster_dns,
         cluster_domain=cluster.cluster_domain,
         cni=cluster.cni,
+        upstream_timing=local_config.upstream_timing or cluster.upstream_timing,
     )
 
 

@@ -40,6 +40,7 @@ class ServerOptions:
     ip_family: IpFamilyOption = ""
     kubernetes_version: KubernetesVersionOption = ""
     feature_gates: FeatureGatesOption = None
+    upstream_timing: flag_values.UpstreamTimingOption = False
     stores: Annotated[int | None, typer.Option(help="Number of etcd members: 1, 3 or 5. [default: 1]")] = None
     etcd_servers: Annotated[
         str, typer.Option(help="Comma-separated URLs of an external etcd to use instead of the built-in one.")
@@ -135,6 +136,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
         config = version_flags.apply_to_new(config, options.kubernetes_version, options.feature_gates)
         external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=True)
         config = replace(config, etcd_identity=bool(options.etcd_certificate), cni=options.cni or "auto")
+        config = replace(config, upstream_timing=options.upstream_timing)
         flag_values.check_pod_network(config.cni)
     else:
         flag_values.reject_conflicting_flags(existing, ("--cni", bool(options.cni), options.cni == existing.cni))
@@ -254,7 +256,11 @@ def _check_same(existing: ClusterConfig, options: ServerOptions) -> None:
             f"this machine is already node {existing.nodes[0].name} of cluster {existing.name!r}; use another "
             f"--name to create a new cluster, or run `argosy down{its_flag}` to delete that one with all its data"
         )
-    flag_values.reject_conflicting_flags(existing, cidrs.compare_ip_family(existing, options.ip_family))
+    flag_values.reject_conflicting_flags(
+        existing,
+        cidrs.compare_ip_family(existing, options.ip_family),
+        ("--upstream-timing", options.upstream_timing, existing.upstream_timing),
+    )
     others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]
     asked_and_there = {
         "advertise-address": (options.advertise_address if any(others) else None, ",".join(existing.addresses)),
