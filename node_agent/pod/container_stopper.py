@@ -52,13 +52,38 @@ class ContainerStopper:
         self._context = context
         self._pre_stop_hooks: dict[str, asyncio.Task[None]] = {}
         """The preStop hooks by container ID. Each runs once, and outlives an interrupted attempt to stop."""
+        self._post_start_hooks: dict[str, asyncio.Task[HookError | None]] = {}
+        """The unfinished postStart hooks by container ID. Each outlives an interrupted start."""
         self._failing_since_s: float | None = None
         """When the first attempt to stop something began, if all attempts since then have failed."""
 
     def forget(self, container_id: str) -> None:
-        """Cancel and discard the container's preStop hook task, if it has one."""
-        if hook := self._pre_stop_hooks.pop(container_id, None):
-            hook.cancel()
+        """Cancel and discard the container's hook tasks, if it has any."""
+        for hook in (self._pre_stop_hooks.pop(container_id, None), self._post_start_hooks.pop(container_id, None)):
+            if hook is not None:
+                hook.cancel()
+
+    async def run_post_start(
+        self, pod: JsonObject, container: JsonObject, container_id: str, pod_ips: Sequence[str]
+    ) -> HookError | None:
+        """Run a container's postStart hook, and return its error, if any.
+
+        If the caller is cancelled, the hook continues, and stopping the container waits for it. Programs rely on
+        preStop running after postStart, which upstream ensures by never interrupting a start.
+        """
+
+        async def run() -> HookError | None:
+            try:
+                handler = container["lifecycle"]["postStart"]
+                await run_handler(self._context, pod, handler, container, container_id, pod_ips)
+            except HookError as error:
+                return error
+            finally:
+                self._post_start_hooks.pop(container_id, None)
+            return None
+
+        hook = self._post_start_hooks[container_id] = background.spawn(run(), f"postStart {container_id[:12]}")
+        return await background.shield(hook)
 
     async def stop(
         self, pod: JsonObject, status: ContainerStatus, grace_s: int, pod_ips: Sequence[str], message: str
@@ -140,6 +165,9 @@ class ContainerStopper:
         In between, it waits until the asyncio events in `after` are set, which lets a sidecar outlast other
         containers. `message` is the text of the pod's Killing event.
         """
+        if (starting := self._post_start_hooks.get(status.id)) is not None:
+            await self._wait_whole_seconds(lambda: asyncio.wait([starting]), grace_s)
+            starting.cancel()
         container = find_container(pod, status.name)
         path = container_field_path(pod, container) if container else ""
         text = message or f"Stopping container {status.name}"

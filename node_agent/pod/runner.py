@@ -9,6 +9,7 @@ The fields here therefore hold no pod state, only retry and backoff timing, and 
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -29,6 +30,7 @@ from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.pod_spec.security import has_user_namespace
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, RuntimeFailure, SandboxConfig
 from argosy.node_agent.runtime.pod_state import PodState
+from argosy.node_agent.runtime.relister import RELIST_WITHOUT_EVENTS_S
 from argosy.objects import meta
 from argosy.objects.durations import format_go_duration
 from argosy.objects.errors import ApiError
@@ -44,7 +46,7 @@ RETRY_MAX_S = 10.0
 VOLUME_RETRIES_BEFORE_EVENT = 4
 UPSTREAM_VOLUME_RETRY_MAX_S = 122.0
 UPSTREAM_SYNC_BACKOFF_S = 10.0
-"""How long upstream waits after a sync that could not start a sandbox or a container."""
+"""How long upstream waits after a sync that failed."""
 UPSTREAM_JITTER = 0.5
 """The largest fraction by which upstream lengthens the wait for a pod's next sync."""
 
@@ -73,6 +75,8 @@ class PodRunner:
         """The number of consecutive failures to create a sandbox."""
         self._volume_failures = 0
         """The number of consecutive failures to set up volumes."""
+        self.is_acting = False
+        """Whether a sync is pulling images, or starting or stopping containers."""
 
     async def sync_pod(self, pod_state: PodState) -> float:
         """Sync the pod and return the seconds until the next sync (0.0 if work remains). Raises RuntimeFailure or
@@ -116,7 +120,7 @@ class PodRunner:
         if has_exits and not todo.kill_pod and (todo.init_to_start or todo.containers_to_start):
             # Report the exit first, as upstream does. The next start may wait minutes for an image or a hook.
             local.status.update(pod_state)
-        retry_s = await self._carry_out(todo, pod_state, log_directory)
+        retry_s = await self._act(todo, pod_state, log_directory)
         if todo.create_sandbox and has_user_namespace(pod):
             context.metrics.user_namespace_starts += 1
             context.metrics.user_namespace_errors += retry_s is not None
@@ -139,11 +143,22 @@ class PodRunner:
         delays = [resync_s, context.volumes.next_refresh_s(pod), retry_s, resize_s]
         return min(delay for delay in delays if delay is not None)
 
+    async def _act(self, todo: PodActions, pod_state: PodState, log_directory: str) -> float | None:
+        """Carry out `todo` like `_carry_out`. Upstream's timing then waits for the relist that shows the result."""
+        self.is_acting = True
+        try:
+            retry_s = await self._carry_out(todo, pod_state, log_directory)
+        finally:
+            self.is_acting = False
+        if self._context.settings.upstream_timing and retry_s is None and _has_actions(todo):
+            await asyncio.sleep(-self._context.host.clock.monotonic() % RELIST_WITHOUT_EVENTS_S)
+        return retry_s
+
     def _jittered_s(self, delay_s: float) -> float:
         return delay_s * (1 + UPSTREAM_JITTER * self._context.host.rng.random())
 
-    def _retry_s(self, own_s: float) -> float:
-        """Return the delay after a failed start, which is `own_s` unless upstream's timing makes it longer."""
+    def retry_delay_s(self, own_s: float) -> float:
+        """Return the delay after a failed sync, which is `own_s` unless upstream's timing makes it longer."""
         if not self._context.settings.upstream_timing:
             return own_s
         return max(own_s, self._jittered_s(UPSTREAM_SYNC_BACKOFF_S))
@@ -224,13 +239,14 @@ class PodRunner:
         if todo.create_sandbox:
             if not await self._create_sandbox(config):
                 self._sandbox_failures += 1
-                return self._retry_s(min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._sandbox_failures, 8)))
+                return self.retry_delay_s(min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._sandbox_failures, 8)))
             self._sandbox_failures = 0
             self._sandbox_at = self._context.host.clock.now()
             if todo.sandbox_attempt:
                 self._sandboxes.record_failure("", self._sandbox_at)
             pod_state = await local.observer.refresh()
-            local.status.update(pod_state)
+            if not self._context.settings.upstream_timing:  # Upstream reports the IP only in its next sync.
+                local.status.update(pod_state)
         sandbox = pod_state.ready_sandbox
         if sandbox is None:
             return RETRY_MIN_S
@@ -347,7 +363,7 @@ class PodRunner:
         except StartError as error:
             local.status.waiting[name] = WaitingState(error.reason, error.message)
             log.info("container is waiting", pod=meta.key(local.pod), container=name, reason=error.reason)
-            return self._retry_s(error.retry_s)
+            return self.retry_delay_s(error.retry_s)
         self._started[name] = now
         local.status.waiting.pop(name, None)
         log.info("container started", pod=meta.key(local.pod), container=name, id=container_id[:12])

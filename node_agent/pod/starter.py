@@ -19,7 +19,6 @@ from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.container_stopper import ContainerStopper
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.fault_hooks import HELD_MESSAGE, HELD_REASON
-from argosy.node_agent.pod.hooks import HookError, run_handler
 from argosy.node_agent.pod.images.image_manager import ImageError
 from argosy.node_agent.pod.local_pod import DEFAULT_GRACE_S
 from argosy.node_agent.pod.machine_interfaces import VolumeError
@@ -300,16 +299,13 @@ class ContainerStarter:
     async def _post_start(
         self, pod: JsonObject, container: JsonObject, container_id: str, pod_ips: Sequence[str], path: str
     ) -> None:
-        handler = (container.get("lifecycle") or {}).get("postStart")
-        if not handler:
+        if not (container.get("lifecycle") or {}).get("postStart"):
             return
-        try:
-            await run_handler(self._context, pod, handler, container, container_id, pod_ips)
-        except HookError as error:
+        if error := await self._stopper.run_post_start(pod, container, container_id, pod_ips):
             log.warning("postStart hook failed", pod=meta.key(pod), container=container["name"], error=error)
             # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
             self._warn(pod, "FailedPostStartHook", "PostStartHook failed", path)
             grace_s = int(meta.spec(pod).get("terminationGracePeriodSeconds", DEFAULT_GRACE_S))
             status = await self._context.runtime.container_status(container_id)
             await self._stopper.stop(pod, status, grace_s, pod_ips, "FailedPostStartHook")
-            raise StartError("PostStartHookError", str(error)) from None
+            raise StartError("PostStartHookError", str(error))

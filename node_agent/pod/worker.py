@@ -176,7 +176,7 @@ class PodWorker:
             return
         self._eviction = Eviction(before.failure if before else failure, grace_s)
         if self._running_sync is not None and self._running_sync.termination is None:
-            self._running_sync.interrupt()
+            self._interrupt(self._running_sync)
         self._changed()
 
     async def stop_for_node_shutdown(self, grace_s: int, *, mark_failed: bool) -> None:
@@ -235,8 +235,14 @@ class PodWorker:
     def _changed(self) -> None:
         under_way = self._running_sync
         if under_way is not None and not under_way.stopped and under_way.termination != self._termination():
-            under_way.interrupt()
+            self._interrupt(under_way)
         self._wake.set()
+
+    def _interrupt(self, sync: RunningSync) -> None:
+        """Interrupt an outdated sync, unless upstream's timing applies and upstream would let it finish."""
+        is_past_volumes = self._runner.is_acting or sync.termination is not None
+        if not (self._context.settings.upstream_timing and is_past_volumes):
+            sync.interrupt()
 
     def _termination(self) -> Termination | None:
         """Return the grace period for stopping the pod if it is being deleted or is gone from the API server, and
@@ -314,7 +320,7 @@ class PodWorker:
             task.cancel()
         pause_s = self._retry_s * (0.5 + self._context.host.rng.random())
         self._retry_s = min(RETRY_MAX_S, self._retry_s * 2)
-        return pause_s
+        return self._runner.retry_delay_s(pause_s)
 
     def _report_failure(self, message: str) -> None:
         """Record a FailedSync event once the pod's syncs have kept failing for a while.

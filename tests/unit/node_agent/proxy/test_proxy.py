@@ -21,7 +21,7 @@ from argosy.node_agent.proxy.service_health import ServiceHealthServer
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from tests.ports import free_ports
-from tests.scene import real_time, scene
+from tests.scene import real_time, scene, virtual_time
 from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S
 from tests.waiting import wait_until
 
@@ -355,3 +355,16 @@ async def test_periodic_full_sync_runs_only_in_small_clusters(*, api: Any) -> No
         fulls, looks = recorder.fulls, recorder.looks
         await wait_until(lambda: recorder.looks > looks + 2)
         assert recorder.fulls == fulls
+
+
+@scene(virtual_time)
+async def test_changes_after_a_sync_wait_for_the_minimum_sync_period(*, api: Any) -> None:
+    services, recorder = api.resource("", "v1", "services"), FakeApplier()
+    async with run_proxy(api, recorder, replace(CONFIG, min_sync_period_s=1.0, sync_period_s=30.0)):
+        await asyncio.sleep(10)
+        for number, name in enumerate("abc", 1):
+            services.put(service(name, f"10.96.0.{number}"))
+            await asyncio.sleep(0.3)
+        assert recorder.changes == [{"default/a"}]
+        await asyncio.sleep(0.2)
+        assert recorder.changes == [{"default/a"}, {"default/b", "default/c"}]
