@@ -113,7 +113,8 @@ class GarbageCollector(Controller):
         """Return the background task that discovers new API resources to watch."""
         return (self._discovery_loop,)
 
-    def _api_changed(self, _definition: JsonObject) -> None:
+    def _api_changed(self, _evidence: JsonObject) -> None:
+        """Run discovery now, because an object suggests that the API has changed. Upstream waits for its period."""
         if not self.config.upstream_timing:
             self._changed.set()
 
@@ -277,7 +278,7 @@ class GarbageCollector(Controller):
         elif identity.uid not in self._unresolved and self.graph.get(identity.uid) is node:
             log.info("owner kind is not served by the API server", resource=kind.plural, name=meta.key(latest))
             self._unresolved[identity.uid] = None
-            self._changed.set()
+            self._api_changed(latest)
         if "unserved" in states or "invalid" in states:
             return None
         solid, dangling, waiting = (

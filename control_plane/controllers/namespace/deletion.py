@@ -29,7 +29,7 @@ FINALIZER: Final = "kubernetes"
 PAGE_SIZE: Final = 500
 REDISCOVERY_DELAY_S: Final = 1.0
 MAX_PARALLEL_DELETES: Final = 8
-MAX_FINALIZER_WAIT_S: Final = 8.5
+MAX_FINALIZER_WAIT_S: Final = 8.0
 
 
 @dataclass
@@ -76,7 +76,9 @@ class NamespaceController(Controller):
         if meta.is_deleting(namespace):
             due_s = self.host.clock.monotonic() + self.config.namespace_deletion_delay
             self._due_s.setdefault(meta.uid(namespace), due_s)
-            self.enqueue(namespace)
+            # Upstream delays every event, including that of its own write of the conditions.
+            delay_s = self.config.namespace_deletion_delay if self.config.upstream_timing else 0.0
+            self.queue.add_after(meta.key(namespace), delay_s)
 
     def _gone(self, namespace: JsonObject) -> None:
         self._due_s.pop(meta.uid(namespace), None)
@@ -218,7 +220,7 @@ def _recheck_delay_s(items: Sequence[JsonObject], waited_s: float) -> float:
     """
     grace_s = max(int(meta.metadata(each).get("deletionGracePeriodSeconds") or 0) for each in items)
     if grace_s:
-        return grace_s / 2 + 1
+        return grace_s // 2 + 1
     return min(max(waited_s, 1.0), MAX_FINALIZER_WAIT_S) if any(meta.finalizers(each) for each in items) else 1.0
 
 

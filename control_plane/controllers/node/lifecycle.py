@@ -193,7 +193,9 @@ class NodeLifecycleController(Controller):
 
     async def _evict(self) -> None:
         """Add the NoExecute taint to each zone's waiting nodes, one at a time at the zone's rate."""
-        period_s = min(1.0, self.config.node_monitor_period)
+        period_s = self.config.node_monitor_period  # Upstream queues a node only at its next health check.
+        if not self.config.upstream_timing:
+            period_s = min(1.0, period_s)
         while True:
             if not any(self._waiting.values()):
                 self._has_waiting.clear()

@@ -1,11 +1,14 @@
 """Evicts pods from nodes that have NoExecute taints, once their tolerations expire.
 
 Queue keys are pods. tolerationSeconds counts from the taint's timeAdded, so a leader change does not restart it. For
-a taint without timeAdded (kubectl sets none), it counts from when the taint was first seen. Upstream:
+a taint without timeAdded (kubectl sets none), it counts from when the taint was first seen. Upstream
+always counts from then, and so does `--upstream-timing`. A scheduled eviction is never postponed. Upstream:
 `pkg/controller/tainteviction/taint_eviction.go`.
 """
 
 from __future__ import annotations
+
+import math
 
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
@@ -28,8 +31,8 @@ class TaintEvictionController(Controller):
         self._nodes = self.informer(NODES)
         self._pods = self.informer(PODS)
         self._pods.add_index(NODE_INDEX, by_node)
-        self._waiting: dict[str, None] = {}
-        """The keys of pods that are scheduled for eviction."""
+        self._waiting: dict[str, float] = {}
+        """When each pod that is scheduled for eviction is due, in Unix seconds, by key."""
         self._first_seen: dict[str, dict[tuple[str, str], str]] = {}
         """When each taint without timeAdded was first seen, by node and then by (key, value)."""
         self._nodes.add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_deleted)
@@ -57,6 +60,9 @@ class TaintEvictionController(Controller):
 
     def _timed_taints(self, node: JsonObject) -> list[JsonObject]:
         """Return the node's NoExecute taints, with the first-seen time filled in where timeAdded is missing."""
+        if self.config.upstream_timing:
+            now = rfc3339(math.ceil(self.host.clock.now()))
+            return [{**taint, "timeAdded": now} for taint in no_execute_taints(node)]
         seen = self._first_seen.get(meta.name(node), {})
         return [{"timeAdded": seen.get(_identity(taint)), **taint} for taint in no_execute_taints(node)]
 
@@ -76,7 +82,10 @@ class TaintEvictionController(Controller):
 
     def _pod_updated(self, old: JsonObject, new: JsonObject) -> None:
         before, after = meta.spec(old), meta.spec(new)
-        if before.get("nodeName") != after.get("nodeName") or before.get("tolerations") != after.get("tolerations"):
+        if meta.uid(old) != meta.uid(new):
+            self._pod_deleted(old)
+            self._pod_added(new)
+        elif before.get("nodeName") != after.get("nodeName") or before.get("tolerations") != after.get("tolerations"):
             self._pod_added(new)
 
     def _pod_deleted(self, pod: JsonObject) -> None:
@@ -101,9 +110,11 @@ class TaintEvictionController(Controller):
                 del self._waiting[key]
                 self.events.event(pod, "Normal", "TaintManagerEviction", f"Cancelling deletion of Pod {key}")
             return None
+        # Otherwise a node that alternates between not-ready and unreachable would keep its pods forever.
+        at = min(at, self._waiting.get(key, at))
         left_s = at - self.host.clock.now()
         if left_s > 0:
-            self._waiting[key] = None
+            self._waiting[key] = at
             return left_s
         self._waiting.pop(key, None)
         self.events.event(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {key}")

@@ -53,7 +53,11 @@ class EndpointsController(Controller):
             updated=lambda _old, new: self._service_changed(new),
             deleted=self._service_gone,
         )
-        self.enqueue_changes(self._endpoints)
+        if self.config.upstream_timing:
+            # Upstream leaves an edit in place until the Service or one of its pods changes.
+            self._endpoints.add_handler(added=self.enqueue, deleted=self.enqueue)
+        else:
+            self.enqueue_changes(self._endpoints)
         selected = service_pods.PodEventHandlers(self._services, self.enqueue)
         selected.register(self._pods)
         self._shown = DelayedPods.shared(self._pods, self._services)
@@ -78,7 +82,7 @@ class EndpointsController(Controller):
         gone.
         """
         if self.is_behind(key):
-            return None
+            return MIN_RECONCILE_INTERVAL_S if self.config.upstream_timing else None
         service, current = self._services.get(key), self._endpoints.get(key)
         if service is None:
             managed = current is not None and meta.labels(current).get(MANAGED_BY_LABEL) == MANAGED_BY_VALUE

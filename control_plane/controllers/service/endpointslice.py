@@ -20,6 +20,7 @@ from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL, service_key
 from argosy.objects.types import JsonObject
+from argosy.work_queue import WorkQueue
 
 MANAGED_BY_VALUE = "endpointslice-controller.k8s.io"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
@@ -27,6 +28,8 @@ SAME_ZONE_DISTRIBUTIONS = ("PreferSameZone", "PreferClose")
 SAME_NODE_DISTRIBUTION = "PreferSameNode"
 SERVICE_INDEX = "service"
 STALE_CACHE_RETRY_S = 1.0
+UPSTREAM_DELAY_S = 1.0
+"""How long upstream waits after a change to one of its slices, and after a sync's first failure."""
 
 
 def index_by_owner(manager: str, slice_: JsonObject) -> list[str]:
@@ -60,6 +63,8 @@ class EndpointSliceController(Controller):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
+        if self.config.upstream_timing:
+            self.queue = WorkQueue(base_s=UPSTREAM_DELAY_S, clock=context.host.clock, pause_s=self.pause_s)
         self._services = self.informer(SERVICES)
         self._pods = self.informer(PODS)
         self._slices = self.informer(ENDPOINT_SLICES)
@@ -95,7 +100,7 @@ class EndpointSliceController(Controller):
 
     def _slices_changed(self, *versions: JsonObject) -> None:
         for key in owner_keys(MANAGED_BY_VALUE, versions):
-            self.queue.add(key)
+            self.queue.add_after(key, UPSTREAM_DELAY_S if self.config.upstream_timing else 0.0)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
         if meta.labels(old).get(topology.ZONE_LABEL) != meta.labels(new).get(topology.ZONE_LABEL):

@@ -34,7 +34,7 @@ from argosy.objects.types import JsonObject
 
 MAX_GENERATE_NAME_ATTEMPTS: Final = 8
 MAX_ALLOCATION_ATTEMPTS: Final = 16
-NEW_CRD_AGE_S: Final = 5.0
+NEW_CRD_AGE_S: Final = 2.0
 NEW_CRD_DELAY_S: Final = 2.0
 """How long upstream delays a create while its CRD is new, so that other API servers can catch up."""
 

@@ -3,6 +3,8 @@
 import itertools
 from typing import Any
 
+import pytest
+
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
@@ -163,4 +165,20 @@ async def test_temporarily_unavailable_owner_resource_keeps_its_dependents(clust
     assert known in collector._sources, "and it was discovered again"
     await cluster.delete(WIDGETS, "default/top")
     await cluster.settle()
+    assert await names(cluster) == []
+
+
+@pytest.mark.parametrize("upstream_timing", [False, True])
+@scene(run)
+async def test_a_new_crd_is_noticed_at_once_or_at_the_next_discovery(
+    cluster: Cluster, *, upstream_timing: bool
+) -> None:
+    cluster.start_controllers("garbage-collector-controller", upstream_timing=upstream_timing)
+    await cluster.settle(2)
+    await install_crd(cluster)
+    await cluster.create("configmaps", config_map("owned", await cluster.create(WIDGETS, widget("top"))))
+    await cluster.delete(WIDGETS, "default/top", propagation="Background")
+    await cluster.settle(22)
+    assert await names(cluster) == (["owned"] if upstream_timing else [])
+    await cluster.settle(12)
     assert await names(cluster) == []

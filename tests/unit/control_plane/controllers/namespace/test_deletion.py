@@ -144,3 +144,21 @@ async def test_a_namespace_is_emptied_only_after_a_delay(
     assert (await cluster.get("configmaps", "app/x") is not None) == waits
     await cluster.settle(1.5)
     assert await cluster.get("namespaces", "app") is None
+
+
+@pytest.mark.parametrize(("released_s", "gone_s"), [(6, 10), (11, 18)])
+@scene(run)
+async def test_upstream_timing_checks_again_after_five_seconds_and_then_every_eight(
+    cluster: Cluster, *, released_s: float, gone_s: float
+) -> None:
+    cluster.start_controllers("namespace-controller", namespace_deletion_delay=5, upstream_timing=True)
+    await cluster.create("namespaces", {"metadata": {"name": "app"}})
+    await cluster.create("configmaps", {"metadata": {"name": "x", "namespace": "app", "finalizers": ["a.test/b"]}})
+    await cluster.settle(2)
+    await cluster.delete("namespaces", "app")
+    await cluster.settle(released_s)
+    await cluster.patch("configmaps", "app/x", {"metadata": {"finalizers": None}})
+    await cluster.settle(gone_s - released_s - 0.4)
+    assert await cluster.get("namespaces", "app") is not None
+    await cluster.settle(0.8)
+    assert await cluster.get("namespaces", "app") is None

@@ -3,6 +3,8 @@
 import asyncio
 from typing import Any
 
+import pytest
+
 from argosy.client import Client
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -231,3 +233,21 @@ async def test_pod_level_downsize_releases_quota(cluster: Cluster) -> None:
     await cluster.resource("pods").update(made, subresource="resize")
     await cluster.settle(3)
     assert await get_quota_usage(cluster) == {"requests.cpu": "600m"}
+
+
+@pytest.mark.parametrize(("upstream_timing", "used"), [(False, "0"), (True, "1")])
+@scene(run)
+async def test_a_later_crd_is_noticed_at_once_or_at_the_next_discovery(
+    cluster: Cluster, *, upstream_timing: bool, used: str
+) -> None:
+    cluster.start_controllers(NAME, upstream_timing=upstream_timing)
+    await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
+    await cluster.settle(2)
+    await install_crd(cluster)
+    await cluster.create(WIDGETS, widget("a"))
+    await cluster.settle(2)
+    await cluster.delete(WIDGETS, "default/a")
+    await cluster.settle(20)
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": used}
+    await cluster.settle(8)
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}

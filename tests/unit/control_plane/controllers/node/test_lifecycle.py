@@ -3,6 +3,8 @@
 import asyncio
 from typing import Any
 
+import pytest
+
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.node import health
 from argosy.objects import conditions, meta
@@ -227,3 +229,18 @@ async def test_node_whose_conditions_were_removed_is_still_monitored(world: Worl
     await world.settle(120)
     ready = conditions.get(get_node(world, "c"), "Ready")
     assert ready is not None and ready["status"] == "Unknown"
+
+
+@pytest.mark.parametrize("upstream_timing", [False, True])
+@scene(run)
+async def test_upstream_timing_adds_the_no_execute_taint_a_monitor_period_later(
+    world: World, *, upstream_timing: bool
+) -> None:
+    fleet = FakeNodes(world, "a", "b", "c")
+    world.start_controllers(*NAMES, upstream_timing=upstream_timing)
+    await world.settle()
+    fleet.report_conditions("a", "False")
+    await world.settle(4)
+    assert (("not-ready", "NoExecute") in taints(world, "a")) != upstream_timing
+    await world.settle(2)
+    assert ("not-ready", "NoExecute") in taints(world, "a")

@@ -1,5 +1,7 @@
 """Tests that NoExecute taints evict pods when their tolerations expire."""
 
+import pytest
+
 from argosy.control_plane.controllers.node.taint_eviction import eviction_time
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
@@ -51,3 +53,41 @@ def test_the_shortest_toleration_counts_from_the_taint_or_the_later_pod() -> Non
     assert when([{"operator": "Exists"}]) is None
     assert when([long_, short], created=EPOCH_S + 50) == EPOCH_S + 70
     assert eviction_time(pod("p"), []) is None
+
+
+def put_tolerant_pod(world: World) -> None:
+    tolerations = [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 60}]
+    world.api.put("pods", pod("p", node="n", spec={"tolerations": tolerations}))
+
+
+def taint_now(world: World, key: str) -> None:
+    world.api.put("nodes", node([{"key": key, "effect": "NoExecute", "timeAdded": rfc3339(world.host.clock.now())}]))
+
+
+@pytest.mark.parametrize("upstream_timing", [False, True])
+@scene(run)
+async def test_replacing_a_taint_does_not_postpone_an_eviction(world: World, *, upstream_timing: bool) -> None:
+    world.start_controllers("taint-eviction-controller", upstream_timing=upstream_timing)
+    put_tolerant_pod(world)
+    taint_now(world, "not-ready")
+    await world.settle(40)
+    taint_now(world, "unreachable")
+    await world.settle(18)
+    assert not world.events("TaintManagerEviction")
+    await world.settle(5)
+    assert world.events("TaintManagerEviction") == ["Marking for deletion Pod default/p"]
+
+
+@pytest.mark.parametrize("upstream_timing", [False, True])
+@scene(run)
+async def test_only_upstream_timing_restarts_tolerations_with_the_controller(
+    world: World, *, upstream_timing: bool
+) -> None:
+    put_tolerant_pod(world)
+    taint_now(world, "unreachable")
+    await world.settle(100)
+    world.start_controllers("taint-eviction-controller", upstream_timing=upstream_timing)
+    await world.settle(58)
+    assert bool(world.events("TaintManagerEviction")) != upstream_timing
+    await world.settle(5)
+    assert world.events("TaintManagerEviction")

@@ -407,3 +407,25 @@ async def test_pod_triggers_a_sync_only_when_it_has_or_loses_an_ip(world: World,
     world.api.change("pods", "default/a", {"status": {"podIP": None, "podIPs": None}})
     await world.settle()
     assert endpoint_conditions(world) == {}
+
+
+@pytest.mark.parametrize("upstream_timing", [False, True])
+@scene(run)
+async def test_upstream_timing_delays_the_repair_of_edited_endpoints(world: World, *, upstream_timing: bool) -> None:
+    def has_subsets() -> bool:
+        return bool(world.api.all("endpoints")[0].get("subsets"))
+
+    world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1"}})
+    world.start_controllers(*NAMES, upstream_timing=upstream_timing)
+    world.api.put("services", service())
+    world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
+    await world.settle()
+    world.api.change("endpointslices", meta.key(world.api.all("endpointslices")[0]), {"endpoints": []})
+    world.api.change("endpoints", "default/web", {"subsets": None})
+    await world.settle(0.5)
+    assert bool(endpoint_conditions(world)) == has_subsets() != upstream_timing
+    await world.settle(1)
+    assert endpoint_conditions(world) and has_subsets() != upstream_timing
+    world.api.put("pods", web_pod(world, "b", "10.244.0.2"))
+    await world.settle(0.5)
+    assert len(endpoint_conditions(world)) == 2 and has_subsets()
