@@ -64,7 +64,7 @@ def join(
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.network import host_addresses
-    from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig, load_config
+    from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import Layout
 
     preflight.check_root()
@@ -72,19 +72,16 @@ def join(
     address, parsed = bootstrap.parse_server(server), tokens.parse_token(token)
     flag_values.check_proxy_mode(proxy_mode)
     flag_values.check_registries(registries := tuple(registry or ()))
-    extra_flags = process_flags.parse_process_flags(flag or [])
+    flags, kubelet = process_flags.parse_process_flags(flag or []), kubelet_file.read_kubelet_flags(kubelet_config)
     cpus, memory_bytes = flag_values.parse_node_size(node_cpus, node_memory, 1)
     labels, taints = node_options.validate_labels_and_taints(node_label, node_taint)
     own = NodeConfig(node_name, 1, cpus, memory_bytes, labels=labels, taints=taints)
     own = _identify_node(own, cloud, metadata_url)
-    kubelet_flags = kubelet_file.read_kubelet_flags(kubelet_config)
-    local_config = ClusterConfig(name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode)
-    local_config = replace(local_config, registries=registries, flags=extra_flags, kubelet=kubelet_flags)
-    local_config = replace(local_config, upstream_timing=upstream_timing)
+    local_config = ClusterConfig(name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode, flags=flags)
+    local_config = replace(local_config, registries=registries, kubelet=kubelet, upstream_timing=upstream_timing)
     kubelet_file.check_kubelet_settings(local_config, own)
     with transitions.begin_change(layout, unfinished.START_COMMANDS) as change:
-        if upstream_timing and (existing := load_config(layout)) is not None:
-            flag_values.reject_conflicting_flags(existing, ("--upstream-timing", True, existing.upstream_timing))
+        _check_same_timing(layout, upstream_timing=upstream_timing)
         if _resume_or_rejoin(layout, address, parsed, progress, change):
             return
         _remove_leftovers(layout, progress)
@@ -107,6 +104,16 @@ def join(
         processes.wait_for_cluster(layout, config, progress)
     other_cni.print_remaining_steps(config)
     _print_joined(name, own.name, progress)
+
+
+def _check_same_timing(layout: Layout, *, upstream_timing: bool) -> None:
+    """Raise ValueError if `--upstream-timing` is given on a machine that has already joined without it."""
+    from argosy.deploy.spec.cluster import load_config
+
+    if (existing := load_config(layout)) is not None:
+        flag_values.reject_conflicting_flags(
+            existing, ("--upstream-timing", upstream_timing, existing.upstream_timing)
+        )
 
 
 def _print_joined(name: str, node: str, progress: Progress) -> None:

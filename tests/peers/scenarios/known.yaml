@@ -12,7 +12,5 @@ The runtime's errors are worded differently:
 - '^(\S+-crun|nul-byte\S+) .*terminated\.message = ".*OCI runtime create failed.* \| ".*OCI runtime create failed'
 crun mounts masked files in `/proc` read-only:
 - '-crun \S+ note mounts \./proc/\w+\[\] = "- ro" \| "tmpfs rw"'
-a user without an entry in `/etc/passwd` gets an empty `HOME`:
-- '-crun \S+ note process \.HOME\[\] = "" \| "/"'
 The symlink to a ServiceAccount token:
 - ' note files \./mnt/projected/t\[\] = "symbolic link 777 1000:2000" \| "symbolic link 777 0:2000"'
