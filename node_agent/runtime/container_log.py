@@ -108,6 +108,8 @@ class LogFormatter:
 
     def format_line(self, line: bytes) -> bytes:
         """Return the output for one line, given without its newline. Lines not in CRI format are passed through."""
+        if line.startswith(b"\0"):  # A power cut leaves zeros in place of unsynced lines.
+            return b""
         parts = line.split(b" ", 3)
         if len(parts) < 3 or parts[1] not in (b"stdout", b"stderr"):
             return self._limit(line + b"\n") if self._late_enough and not self._options.stream else b""

@@ -101,6 +101,11 @@ def test_malformed_and_unterminated_lines_are_shown(tmp_path: Path) -> None:
     assert len(read(path)) > 3_000_000
 
 
+def test_zeros_that_a_power_cut_left_are_skipped(tmp_path: Path) -> None:
+    (path := tmp_path / "log").write_text(cri_log_line(1, "one") + "\0" * 500)
+    assert read(path) == "one\n"
+
+
 @given(st.lists(st.tuples(st.integers(0, 90_000), st.booleans()), max_size=6), st.integers(0, 8))
 def test_tail_offset_against_a_dumb_model(tmp_path_factory: Any, pieces: list[tuple[int, bool]], count: int) -> None:
     lines = [f"2026-11-23T12:00:01Z stdout {'P' if part else 'F'} {'y' * size}" for size, part in pieces]
