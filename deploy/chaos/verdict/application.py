@@ -10,6 +10,7 @@ from typing import Final
 from argosy.base.ip_families import is_ip_address
 from argosy.client import Client
 from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.verdict.pod_logs import PodLogs
 from argosy.deploy.chaos.verdict.result import ClusterEvent
 from argosy.deploy.chaos.verdict.targets import Target, find_target
 from argosy.deploy.chaos.verdict.workloads.base import Server, Workload
@@ -40,6 +41,7 @@ class Application:
         """The IDs of the containers that a fault has ended, by pod UID. Their pod's status is out of date."""
         self.events: deque[ClusterEvent] = deque(maxlen=MAX_EVENTS)
         """What happened last, with times on the monotonic clock."""
+        self.logs = PodLogs(client)
 
     async def start(self, targets: Sequence[str], workload: Workload, service: str) -> None:
         """Find the targets and the Service, and start following them. Raises FaultError if one does not exist."""
@@ -50,6 +52,8 @@ class Application:
             if not target.replicas and not target.select(self._pods.list()):
                 raise FaultError(f"{target.text} has no pods in namespace {self._namespace}")
         self._choose_servers(workload, service)
+        for pod in self.pods():
+            self.logs.follow(pod)
         self._pods.add_handler(updated=self._note_pod_change)
         self._nodes.add_handler(updated=self._note_readiness)
         old = {meta.uid(event) for event in self._events.list()}
@@ -61,6 +65,7 @@ class Application:
     async def stop(self) -> None:
         """Stop following the application."""
         await self._informers.stop()
+        await self.logs.stop()
 
     def pods(self) -> list[JsonObject]:
         """Return the pods of all targets, sorted by name."""
@@ -197,6 +202,7 @@ class Application:
     def _note_pod_change(self, old: JsonObject, new: JsonObject) -> None:
         if not any(target.select([new]) for target in self._targets):
             return
+        self.logs.follow(new)
         before = {each["name"]: each.get("restartCount", 0) for each in _statuses(old)}
         for each in _statuses(new):
             if each.get("restartCount", 0) > before.get(each["name"], 0):

@@ -23,6 +23,7 @@ from argosy.deploy.chaos.verdict.faults import ActiveFault, Injector, choose_vic
 from argosy.deploy.chaos.verdict.final_read import CATCH_UP_S, FinalReader
 from argosy.deploy.chaos.verdict.options import ChaosTestOptions
 from argosy.deploy.chaos.verdict.result import Anomaly, ChaosTestResult, FaultRun, FinalRead
+from argosy.deploy.chaos.verdict.workloads.address import PASSWORD_ENV_VAR
 from argosy.deploy.chaos.verdict.workloads.base import Workload
 from argosy.host import RealClock
 from argosy.objects import meta
@@ -42,7 +43,10 @@ MAX_BACKOFF_S: Final = 300.0
 LEAD_S: Final = 3.0
 """How long the clients write after a recovery, at least, before the next fault."""
 INJECTION_ATTEMPTS: Final = 3
-_LOGIN_ADVICE: Final = "; a built-in workload takes credentials as SCHEME://USER:PASSWORD@"
+LOGIN_TIMEOUT_S: Final = 3.0
+"""How long a login may keep failing, as when the server is still creating its users."""
+_LOGIN_ERROR: Final = re.compile("password|auth", re.IGNORECASE)
+_LOGIN_ADVICE: Final = f"; check the user and the password, in the workload's URL or in ${PASSWORD_ENV_VAR}"
 
 
 class Interrupt:
@@ -112,7 +116,7 @@ class Attempt:
                 result.doubts.append(f"the target is not ready even without faults: {problem}")
                 return
             if problem := self._check_without_faults():
-                advice = _LOGIN_ADVICE if re.search("password|auth", problem, re.IGNORECASE) else ""
+                advice = _LOGIN_ADVICE if _LOGIN_ERROR.search(problem) else ""
                 result.doubts.append(f"the workload does not work even without faults: {problem}{advice}")
                 return
             self._bed.ask(self._clients.start)
@@ -155,6 +159,8 @@ class Attempt:
         timeout_s = min(START_TIMEOUT_S, self._options.recovery_timeout_s)
         deadline_s = self._now_s() + timeout_s
         while not self._bed.loop.run(self._clients.set_up()):
+            if _LOGIN_ERROR.search(self._clients.last_error):
+                deadline_s = min(deadline_s, self._now_s() + LOGIN_TIMEOUT_S)
             if self._now_s() >= deadline_s or self._bed.stop.wait(1.0):
                 return self._clients.last_error
         reader = FinalReader(self._clients, self._now_s, timeout_s, self._catch_up_s)
@@ -301,8 +307,11 @@ class Attempt:
             anomalies.check_reads(result, self._options.check_budget)
         causes = anomalies.find_causes(result.faults, result.lost, self._kept_after)
         for fault in result.faults:
-            fault.lost = causes[fault.number]
+            if lost := causes.get(fault.number):
+                fault.lost, fault.first_lost_s = len(lost), lost[0].begun_s
         result.doubts += _list_ineffective(result.faults)
+        if not result.anomalies and not any(each.kind == "power-cut" and not each.problem for each in result.faults):
+            result.notes.append("no power was cut, so this does not show that writes reach the disk")
         self.is_healthy = not problem and not unreadable
         if not self.is_healthy:
             self._report_unhealthy(problem or (unreadable if self._is_split else ""), unreadable)

@@ -1,4 +1,4 @@
-"""Writes a chaos test's report as one HTML file without scripts."""
+"""Writes a chaos test's report as one HTML file without scripts, and its evidence beside it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import jinja2
 
 from argosy.base.errors import describe_error
 from argosy.deploy.chaos.fault import FaultError
-from argosy.deploy.chaos.verdict import plot, summary
+from argosy.deploy.chaos.verdict import evidence, plot, summary
 from argosy.deploy.chaos.verdict.result import ChaosTestResult
 from argosy.files import atomic_file
 
@@ -33,8 +33,15 @@ def reserve_path(path: str, name: str) -> str:
 
 
 def save_report(result: ChaosTestResult) -> None:
-    """Write a result's report. If that fails, the result says so instead of naming the file."""
+    """Write a result's report and evidence. If that fails, the result says so instead of naming the files."""
+    stem = result.report.removesuffix(".html")
     try:
+        if result.operations:
+            atomic_file.write(f"{stem}.history.jsonl", evidence.render_history(result), 0o644)
+            result.history_file = f"{stem}.history.jsonl"
+            # Applications may log secrets.
+            atomic_file.write(f"{stem}.pods.log", evidence.render_log(result), 0o600)
+            result.log_file = f"{stem}.pods.log"
         atomic_file.write(result.report, render_report(result).encode(errors="replace"), 0o644)
     except OSError as error:
         result.report = ""

@@ -23,6 +23,14 @@ class ClusterEvent(msgspec.Struct):
     is_good: bool = False
 
 
+class LogLine(msgspec.Struct, gc=False):
+    """A line that a container logged. `source` is `POD/CONTAINER`."""
+
+    unix_s: float
+    source: str
+    text: str
+
+
 class FaultRun(msgspec.Struct):
     """One fault of the schedule as it was run. Times are seconds from the start of the test."""
 
@@ -41,6 +49,8 @@ class FaultRun(msgspec.Struct):
     """Whether everything could be read back before the next fault."""
     lost: int = 0
     """How many lost writes it is the likely cause of."""
+    first_lost_s: float | None = None
+    """When the first of those was sent, which may be long before the fault."""
 
 
 class FinalRead(msgspec.Struct):
@@ -67,8 +77,9 @@ class ChaosTestResult(msgspec.Struct):
     `verdict` is `passed`, `failed` or `inconclusive`. `anomalies` say why it failed, and `doubts` why it is
     inconclusive. `lost` has the acknowledged writes that were lost, out of all `operations`. `faults` has each
     fault with its `time_to_recover_s`, and `downtime_s` is the time without an acknowledged write. `report` is the
-    path of the HTML report, and `replay` a command that runs the same faults. `shrunk` has the numbers of the
-    fewest faults that were seen to cause the anomaly.
+    path of the HTML report, `history_file` and `log_file` those of the operations and the containers' logs, and
+    `replay` a command that runs the same faults. `shrunk` has the numbers of the fewest faults that were seen to
+    cause the anomaly.
     """
 
     target: str
@@ -82,6 +93,7 @@ class ChaosTestResult(msgspec.Struct):
     operations: list[ClientOperation] = []
     faults: list[FaultRun] = []
     events: list[ClusterEvent] = []
+    logs: list[LogLine] = []
     outages: list[Outage] = []
     read_from: list[str] = []
     """The pods of the final read."""
@@ -92,6 +104,8 @@ class ChaosTestResult(msgspec.Struct):
     replay: str = ""
     shrunk: list[int] = []
     report: str = ""
+    history_file: str = ""
+    log_file: str = ""
 
     @property
     def verdict(self) -> str:

@@ -92,6 +92,7 @@ def _test(cluster: str, bed: Testbed, chaos: Chaos, result: ChaosTestResult) -> 
         bed.say(f"  {number}. at {step.at_s:g} s, {describe_step(step)}")
     attempt = Attempt(bed, result)
     attempt.run(steps, len(steps) if options.only else len({step.fault.kind for step in steps.values()}))
+    result.logs = bed.ask(bed.application.logs.list_lines)
     if not result.anomalies or not options.shrink_s or bed.stop.is_set():
         return
     if not attempt.is_healthy:
@@ -135,8 +136,9 @@ def _shrink(bed: Testbed, plan: Sequence[Step], result: ChaosTestResult) -> tupl
 
     numbers = [fault.number for fault in result.faults if not fault.problem]
     losses = +Counter({fault.number: fault.lost for fault in result.faults})
-    causes = losses or anomalies.find_causes(result.faults, anomaly.operations)
-    suspects = [number for number, _ in causes.most_common(3)]
+    causes = anomalies.find_causes(result.faults, anomaly.operations)
+    counts = losses or Counter({number: len(operations) for number, operations in causes.items()})
+    suspects = [number for number, _ in counts.most_common(3)]
     best = shrink_faults(numbers, suspects, reproduces)
     outcome = f"reproduced it with only {_list_faults(best)}" if len(best) < len(numbers) else "found no fewer faults"
     result.notes.append(f"shrinking {outcome}{ending}")

@@ -42,7 +42,7 @@ def format_summary(result: ChaosTestResult) -> str:
 
 def _list_lines(result: ChaosTestResult) -> Iterator[str]:
     for fault in result.faults:
-        lost = f"; {fault.lost:,} lost" if fault.lost else ""
+        lost = f"; {fault.lost:,} lost, sent from {fault.first_lost_s:.0f} s on" if fault.lost else ""
         yield f"Fault {fault.number} at {fault.begun_s:.0f} s: {fault.text}; {describe_recovery(fault)}{lost}"
     counts, traffic = result.count_writes(), measure_traffic(result)
     if counts["acknowledged"]:
@@ -57,6 +57,8 @@ def _list_lines(result: ChaosTestResult) -> Iterator[str]:
         yield f"PASSED: {describe_verdict(result)}."
     if result.report:
         yield f"Report: {result.report}"
+    if result.anomalies and result.log_file:
+        yield f"Evidence: {result.history_file}, {result.log_file}"
     if result.anomalies:
         yield f"Replay: {result.replay}"
 
@@ -65,8 +67,9 @@ def build_json(result: ChaosTestResult) -> dict[str, Any]:
     """Return a result without its history, for `-o json`."""
     traffic = measure_traffic(result)
     plain = ("target", "workload", "seed", "verdict", "elapsed_s", "downtime_s", "read_from", "doubts", "notes")
+    files = ("report", "history_file", "log_file")
     return {
-        **{name: getattr(result, name) for name in (*plain, "is_interrupted", "replay", "shrunk", "report")},
+        **{name: getattr(result, name) for name in (*plain, "is_interrupted", "replay", "shrunk", *files)},
         "writes": {each: result.count_writes()[each] for each in ("acknowledged", "rejected", "unknown")},
         "lost": len(result.lost),
         "anomalies": [

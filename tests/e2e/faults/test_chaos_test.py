@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 from collections.abc import Iterator
@@ -32,9 +33,14 @@ def test_redis_without_fsync_loses_writes_in_the_power_cut(redis: Cluster, tmp_p
     with pytest.raises(CommandFailed, match="exit code 1\n") as failure:
         redis.argosy("chaos test", *shlex.split(arguments), "--report", str(report), timeout_s=280)
     failure.match(r"FAILED: \d+ acknowledged writes were lost")
-    failure.match(r"cut the power of node-1 .*; \d+ lost\n")
+    failure.match(r"cut the power of node-1 .*; \d+ lost, sent from")
     failure.match("Replay: argosy chaos test statefulset/unsafe")
     assert 'id="first-lost"' in report.read_text()
+    history = [json.loads(line) for line in (tmp_path / "report.history.jsonl").read_text().splitlines()]
+    failure.match(f"FAILED: {sum(each['anomalies'] == ['lost'] for each in history)} acknowledged writes")
+    log = (tmp_path / "report.pods.log").read_text()
+    steps = re.findall(r"FAULT \d: (cut|killed)|unsafe-0/.*(Ready) to accept", log)
+    assert ["".join(each) for each in steps][-4:] == ["cut", "Ready", "killed", "Ready"], log
 
 
 def test_redis_with_fsync_loses_nothing(redis: Cluster, tmp_path: Path) -> None:

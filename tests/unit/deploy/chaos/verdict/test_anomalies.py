@@ -30,6 +30,10 @@ def test_final_read_is_compared_with_what_clients_were_told(final: FinalRead, ex
     assert {each.kind: [operation.value for operation in each.operations] for each in found} == expected
 
 
+def count_causes(*arguments: object, **options: object) -> dict[int, int]:
+    return {number: len(found) for number, found in find_causes(*arguments, **options).items()}
+
+
 def test_a_loss_on_some_pods_names_them() -> None:
     (anomaly,) = check_writes(HISTORY, FinalRead({"a": [1, 2], "b": [1]}))
     assert anomaly.text.startswith("1 acknowledged write was lost on b; the first is value 2")
@@ -37,8 +41,8 @@ def test_a_loss_on_some_pods_names_them() -> None:
 
 def test_a_loss_is_attributed_to_the_next_fault_that_took_effect() -> None:
     faults = [FaultRun(1, "kill", "", 1, 2), FaultRun(2, "kill", "", 3, 4, "failed"), FaultRun(3, "kill", "", 5, 6)]
-    assert find_causes(faults, [write(1, 0.5), write(2, 2.5), write(3, 5.5), write(4, 9)]) == {1: 1, 3: 3}
-    assert find_causes(faults, [write(1, 0.5)], kept_after={1: 1}) == {3: 1}
+    assert count_causes(faults, [write(1, 0.5), write(2, 2.5), write(3, 5.5), write(4, 9)]) == {1: 1, 3: 3}
+    assert count_causes(faults, [write(1, 0.5)], kept_after={1: 1}) == {3: 1}
 
 
 @pytest.mark.parametrize(
@@ -49,7 +53,7 @@ def test_without_a_read_in_between_a_power_cut_is_the_likelier_cause(
     kind: str, was_checked: bool, causes: dict
 ) -> None:
     faults = [FaultRun(1, kind, "", 2, 4, was_checked=was_checked), FaultRun(2, "power-cut", "", 5, 6)]
-    assert find_causes(faults, [write(1, 1, 1), write(2, 3, 3)]) == causes
+    assert count_causes(faults, [write(1, 1, 1), write(2, 3, 3)]) == causes
 
 
 def passing_result() -> ChaosTestResult:

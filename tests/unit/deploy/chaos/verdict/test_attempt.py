@@ -16,6 +16,7 @@ from argosy.deploy.chaos.verdict.faults import ActiveFault
 from argosy.deploy.chaos.verdict.options import ChaosTestOptions
 from argosy.deploy.chaos.verdict.report import render_report
 from argosy.deploy.chaos.verdict.result import ChaosTestResult
+from argosy.deploy.chaos.verdict.workloads.base import Workload
 from argosy.recording.line_types import validate_line
 from argosy.sdk.loop_thread import LoopThread
 from tests.unit.deploy.chaos.verdict.stores import Store
@@ -70,7 +71,7 @@ def application(monkeypatch: pytest.MonkeyPatch) -> Application:
 
 def test_a_safe_application_passes_and_its_keys_are_deleted(application: Application) -> None:
     result = application.run(list)
-    assert result.exit_code == 0 and "PASSED" in str(result)
+    assert result.exit_code == 0 and "PASSED" in str(result) and "no power was cut" in str(result)
     assert application.victims == ["db-1"]
     assert not any(application.data.values())
 
@@ -118,6 +119,19 @@ def test_a_workload_that_never_works_is_inconclusive_and_gets_no_fault(applicati
     result = application.run(list, timeout_s=0.1)
     assert (result.exit_code, application.victims) == (3, [])
     assert "even without faults" in str(result) and "read-only" in render_report(result)
+
+
+def test_a_failed_login_is_reported_soon(application: Application, monkeypatch: pytest.MonkeyPatch) -> None:
+    tries = []
+
+    async def refuse(*_: object) -> None:
+        tries.append(True)
+        raise ConnectionError("password authentication failed")
+
+    monkeypatch.setattr(attempt, "LOGIN_TIMEOUT_S", 0)
+    application.workload = Workload(refuse)
+    result = application.run(list)
+    assert (result.exit_code, len(tries)) == (3, 2) and "check the user and the password" in result.doubts[0]
 
 
 def test_ctrl_c_heals_and_still_reads(application: Application) -> None:

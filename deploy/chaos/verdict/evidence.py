@@ -1,0 +1,46 @@
+"""Writes the files with which a verdict can be checked and traced: every operation, and the application's logs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import orjson
+
+from argosy.deploy.chaos.verdict.result import ChaosTestResult
+
+
+def render_history(result: ChaosTestResult) -> bytes:
+    """Return one line of JSON for each operation, with the anomalies that it shows."""
+    anomalies: dict[int, list[str]] = {}
+    for anomaly in result.anomalies:
+        for operation in anomaly.operations:
+            anomalies.setdefault(id(operation), []).append(anomaly.kind)
+    lines = bytearray()
+    for each in result.operations:
+        line = {
+            "kind": each.kind,
+            "key": each.key,
+            **({"value": each.value} if each.kind == "write" else {"count": len(each.seen)}),
+            "pod": each.pod,
+            "begun_s": each.begun_s,
+            "ended_s": each.ended_s,
+            "outcome": each.outcome,
+            "error": each.error.encode(errors="replace").decode(),
+            "anomalies": anomalies.get(id(each), ()),
+        }
+        lines += orjson.dumps(line, option=orjson.OPT_APPEND_NEWLINE)
+    return bytes(lines)
+
+
+def render_log(result: ChaosTestResult) -> bytes:
+    """Return the containers' logs, the faults and the cluster's events in one sequence, on the report's clock."""
+    entries = sorted(_list_entries(result), key=lambda entry: entry[0])
+    return "".join(f"{at_s:8.3f} {source}: {text}\n" for at_s, source, text in entries).encode(errors="replace")
+
+
+def _list_entries(result: ChaosTestResult) -> Iterator[tuple[float, str, str]]:
+    for fault in result.faults:
+        yield fault.begun_s, f"FAULT {fault.number}", fault.text
+        yield fault.healed_s, f"FAULT {fault.number}", fault.problem or "healed"
+    yield from ((event.at_s, f"EVENT {event.subject}", event.text) for event in result.events)
+    yield from ((line.unix_s - result.started_s, line.source, line.text) for line in result.logs)
