@@ -12,7 +12,7 @@ from argosy.kinds.admission import policy_rules
 from argosy.kinds.admission.admission_rules import GROUP
 from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.objects import meta
-from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
+from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
 MUTATING_POLICIES_PLURAL: Final = "mutatingadmissionpolicies"
@@ -41,17 +41,13 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_operations(matching: JsonObject | None, path: str) -> list[FieldError]:
-    """Validate the operations to match. DELETE cannot be mutated, and Argosy does not support mutating CONNECT."""
-    path, failures = f"{path}.resourceRules.operations", list[FieldError]()
-    for rule in (matching or {}).get("resourceRules") or ():
-        for operation in rule.get("operations") or ():
-            if operation not in OPERATIONS:
-                failures.append(not_supported(path, operation, OPERATIONS))
-            elif operation == "CONNECT":
-                failures.append(
-                    forbidden_field(path, "CONNECT is not supported: Argosy cannot mutate CONNECT requests")
-                )
-    return failures
+    """Validate the operations to match. DELETE cannot be mutated."""
+    return [
+        not_supported(f"{path}.resourceRules.operations", operation, OPERATIONS)
+        for rule in (matching or {}).get("resourceRules") or ()
+        for operation in rule.get("operations") or ()
+        if operation not in OPERATIONS
+    ]
 
 
 def _validate_mutation(mutation: JsonObject, path: str) -> list[FieldError]:

@@ -52,11 +52,13 @@ class StreamingSubresources:
         if path.subresource == "proxy":
             return await self._proxies.handle(http, path, request)
         pod = (await parts.pipeline.context.get_latest(request)).obj
-        await connect_admission.admit_pod_connect(
+        query = await connect_admission.admit_pod_connect(
             parts.pipeline, request, {name: http.query.getall(name) for name in http.query}
         )
         if component_pods.is_component_pod(pod) and path.subresource in ("log", "portforward"):
             return await routes.serve_component_stream(http, pod, path.subresource, self._component_logs)
         node_name = str(meta.spec(pod).get("nodeName", ""))
         node = parts.resources.require("", "nodes").cache.get(node_name)
-        return await routes.serve_pod_stream(http, pod, node.obj if node else None, path.subresource, self._dialer)
+        return await routes.serve_pod_stream(
+            http, pod, node.obj if node else None, path.subresource, self._dialer, query
+        )

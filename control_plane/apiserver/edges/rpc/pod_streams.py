@@ -117,8 +117,8 @@ class GrpcPodStreams:
         query, target = options_to_query(first.start.options_json), first.start.target
         served = self._pipeline.context.resources.require("", "pods")
         request = ApiRequest(user, "create", served, target.namespace, target.name, "exec", audit_record=record)
-        await connect_admission.admit_pod_connect(self._pipeline, request, query)
-        options = pods.parse_exec_options(pod, query, command=True)
+        admitted = await connect_admission.admit_pod_connect(self._pipeline, request, query)
+        options = pods.parse_exec_options(pod, admitted, command=True)
         if node is None:
             raise errors.not_found("", "nodes", str(meta.spec(pod).get("nodeName", "")))
         return await nodes.open_exec(self._dialer, pod, node, options)

@@ -1,9 +1,10 @@
-"""Runs admission for the CONNECT operation, so that webhooks can deny exec, attach, port-forward and proxy."""
+"""Runs admission for the CONNECT operation, which can deny or change an exec, attach, port-forward or proxy."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import Final
+from urllib.parse import quote
 
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
@@ -18,22 +19,36 @@ OPTIONS_KINDS: Final = {
 _FLAGS: Final = ("stdin", "stdout", "stderr", "tty")
 
 
-async def admit_proxy(pipeline: RequestPipeline, request: ApiRequest, path: str) -> None:
-    """Run admission for a proxy request. `path` is the part after `proxy`. Raises ApiError if it is denied."""
+async def admit_proxy(pipeline: RequestPipeline, request: ApiRequest, path: str) -> str:
+    """Run admission for a proxy request, and return its `path`, the part after `proxy`, as admission left it.
+
+    Raises ApiError if the request is denied.
+    """
     options: JsonObject = {"kind": f"{request.resource.kind.kind}ProxyOptions", "apiVersion": "v1", "path": path}
     await pipeline.context.admission.admit(AdmissionAttributes(AdmissionOperation.CONNECT, request, options, None))
+    changed = options.get("path", "")
+    return path if changed == path else "/" + quote(changed.removeprefix("/"), safe="/%")
 
 
 async def admit_pod_connect(
     pipeline: RequestPipeline, request: ApiRequest, query: Mapping[str, Sequence[str]]
-) -> None:
-    """Run admission for exec, attach or port-forward, with options from `query`. Raises ApiError if it is denied."""
+) -> Mapping[str, Sequence[str]]:
+    """Run admission for exec, attach or port-forward, and return `query` with the options that admission left.
+
+    Raises ApiError if the request is denied.
+    """
     kind = OPTIONS_KINDS.get(request.subresource)
-    if kind is not None:
-        options = _options(kind, query)
-        await pipeline.context.admission.admit(
-            AdmissionAttributes(AdmissionOperation.CONNECT, request, options, None)
-        )
+    if kind is None:
+        return query
+    options = _options(kind, query)
+    await pipeline.context.admission.admit(AdmissionAttributes(AdmissionOperation.CONNECT, request, options, None))
+    return query if options == _options(kind, query) else _to_query(options)
+
+
+def _to_query(options: JsonObject) -> dict[str, list[str]]:
+    query = {name: ["true"] for name in _FLAGS if options.get(name)}
+    query |= {name: [str(item) for item in options[name]] for name in ("command", "ports") if name in options}
+    return query | ({"container": [options["container"]]} if "container" in options else {})
 
 
 def _options(kind: str, query: Mapping[str, Sequence[str]]) -> JsonObject:

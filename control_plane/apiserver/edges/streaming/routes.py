@@ -65,13 +65,21 @@ LogOpener = Callable[[], Awaitable[http1.Response | LogFile | None]]
 
 
 async def serve_pod_stream(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, subresource: str, dialer: KubeletDialer
+    request: web.BaseRequest,
+    pod: JsonObject,
+    node: JsonObject | None,
+    subresource: str,
+    dialer: KubeletDialer,
+    query: pods.QueryParameters | None = None,
 ) -> web.StreamResponse:
     """Serve one streaming request until it ends. `node` is None if the pod has no node.
 
+    `query` replaces the request's own, which admission may have changed.
+
     Raises ApiError only before the response has started.
     """
-    query = {name: request.query.getall(name) for name in request.query}
+    if query is None:
+        query = {name: request.query.getall(name) for name in request.query}
     if subresource == "log":
         path = pods.kubelet_log_path(pod, query)
         pods.check_node_exists(pod, node)

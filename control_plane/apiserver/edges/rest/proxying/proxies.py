@@ -56,7 +56,7 @@ class ProxySubresourceHandler:
     async def handle(self, http: web.BaseRequest, path: ApiPath, request: ApiRequest) -> web.StreamResponse:
         """Run admission, then proxy the request. Raises ApiError if it is denied or the backend is unreachable."""
         prefix, tail = _split_path(http.rel_url.raw_path, path)
-        await connect_admission.admit_proxy(self._pipeline, request, tail)
+        tail = await connect_admission.admit_proxy(self._pipeline, request, tail)
         await self._pipeline.context.feeder.wait_until_consistent()
         location = self._locations.resolve(path.resource, path.namespace, path.name)
         target = await self._target(location)

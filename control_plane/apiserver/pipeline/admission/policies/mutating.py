@@ -41,10 +41,7 @@ class MutatingPolicyAdmission(PolicyPlugin):
 
         Raises ApiError listing the policies that failed, except for those whose failurePolicy is Ignore.
         """
-        if attributes.obj is None or attributes.operation not in (
-            AdmissionOperation.CREATE,
-            AdmissionOperation.UPDATE,
-        ):
+        if attributes.obj is None or attributes.operation is AdmissionOperation.DELETE:
             return
         policies = self.candidate_policies(attributes)
         if not policies:
@@ -94,6 +91,9 @@ class MutatingPolicyAdmission(PolicyPlugin):
             if mutation.get("patchType") == "JSONPatch":
                 operations = evaluation.evaluate_mutation(str(mutation["jsonPatch"]["expression"]).strip(), values)
                 patched = _apply_patch(versioned, patch_types.to_json_patch(operations))
+            elif attributes.operation is AdmissionOperation.CONNECT:
+                detail = f"no corresponding type for /v1, Kind={versioned['kind']}"
+                raise CelError(f"error applying patch: failed to convert patch object to typed object: {detail}")
             else:
                 operations = evaluation.evaluate_mutation(
                     str(mutation["applyConfiguration"]["expression"]).strip(), values

@@ -257,7 +257,7 @@ class MutatingWebhooks(_WebhookPlugin):
         """Apply the response's patch and return whether the object changed. Raises ApiError 500 if it is invalid."""
         if not response.patch:
             return False
-        if attributes.obj is None or attributes.operation in (AdmissionOperation.DELETE, AdmissionOperation.CONNECT):
+        if attributes.obj is None or attributes.operation is AdmissionOperation.DELETE:
             detail = f'admission webhook "{matched.hook.name}" attempted to modify the object'
             raise errors.internal(f"{detail}, which is not supported for this operation")
         try:

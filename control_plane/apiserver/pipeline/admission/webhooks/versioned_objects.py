@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.api_types import empty_values
-from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
+from argosy.control_plane.apiserver.pipeline.admission.webhooks.connect_options import replace_options
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.types.patch import json_patch
 from argosy.control_plane.apiserver.types.schema.replicas import build_scale, set_replicas
@@ -77,6 +78,8 @@ class VersionConverter:
         """
         obj = attributes.obj
         assert obj is not None
+        if attributes.operation is AdmissionOperation.CONNECT:
+            return replace_options(obj, patched, strict=strict)
         if not isinstance(patched.get("metadata"), dict):
             raise errors.bad_request("the patched object must have metadata")
         given = (patched.get("apiVersion"), patched.get("kind"))

@@ -21,6 +21,10 @@ def json_patch_mutation(expression):
     return {"patchType": "JSONPatch", "jsonPatch": {"expression": expression}}
 
 
+def set_field(name, value):
+    return json_patch_mutation(f'[JSONPatch{{op: "add", path: "/{name}", value: {value}}}]')
+
+
 def policy(*mutations, name="p", rules=(WRITES,), **spec):
     return {
         "apiVersion": f"{GROUP}/v1",
@@ -44,6 +48,27 @@ def pod(**spec):
     metadata = {"name": "p", "namespace": "default"}
     containers = [{"name": "c", "image": "c:1"}]
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": containers, **spec}}
+
+
+@pytest.mark.parametrize(
+    ("mutation", "code", "message"),
+    [
+        (set_field("container", '"other"'), 400, "container other is not valid for pod p"),
+        (set_field("container", "1"), 500, "number into Go struct field PodExecOptions.container of type string"),
+        (set_field("shell", "true"), 500, 'strict decoding error: unknown field "shell"'),
+        (apply_mutation('Object{container: "other"}'), 403, "no corresponding type for /v1, Kind=PodExecOptions"),
+    ],
+)
+@scene("with_rest")
+async def test_a_json_patch_changes_the_options_of_an_exec(api, http, *, mutation, code, message):
+    await api.account()
+    await api.client().nodes.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}})
+    await api.pods.create(pod(nodeName="n"))
+    rule = {**RULE, "operations": ["CONNECT"], "resources": ["pods/exec"]}
+    await install_policies(api, policy(mutation, rules=[rule]), binding())
+    response, status = await http.call("POST", "/api/v1/namespaces/default/pods/p/exec?command=ls&stdout=true")
+    assert response.status == code
+    assert message in status["message"]
 
 
 @scene("with_api")
@@ -172,10 +197,6 @@ BAD = [
     (
         {"matchConstraints": {"resourceRules": [{**RULE, "operations": ["*", "DELETE"]}]}},
         'operations: Unsupported value: "DELETE": supported values: "*", "CONNECT", "CREATE", "UPDATE"',
-    ),
-    (
-        {"matchConstraints": {"resourceRules": [{**RULE, "operations": ["CONNECT"]}]}},
-        "operations: Forbidden: CONNECT is not supported: Argosy cannot mutate CONNECT requests",
     ),
     ({"mutations": [{"patchType": "JSONPatch"}]}, "jsonPatch: Required value: must be specified when patchType is"),
     ({"mutations": [{"patchType": "Merge"}]}, 'Unsupported value: "Merge": supported values: "ApplyConfiguration"'),
