@@ -30,6 +30,8 @@ SHARED_TYPES: Final = {
     "DeviceResult": "ResourceClaim.status.allocation.devices.results.*",
 }
 """The paths at which each of these types occurs."""
+_KEPT_IN_EARLY_CLAIMS: Final = ("distinctAttribute", "tolerations")
+"""The fields of device claims that are stored despite their gates, before the change DeviceClaimFieldDropping."""
 
 
 class _Plan(NamedTuple):
@@ -58,7 +60,8 @@ def drop_disabled_fields(kind: str, obj: JsonObject, old: JsonObject | None = No
     for gate, paths in plan.paths_by_gate.items():
         if not any(_holders(old, path) for path in paths):
             for path in paths:
-                _SPECIAL_CASES.get(gate, _drop_field)(obj, path)
+                if path[-1] not in _KEPT_IN_EARLY_CLAIMS or versions.is_enabled("DeviceClaimFieldDropping"):
+                    _SPECIAL_CASES.get(gate, _drop_field)(obj, path)
 
 
 def without_disabled_status(kind: str, status: JsonObject) -> JsonObject:

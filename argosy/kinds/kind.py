@@ -130,10 +130,10 @@ def preserve_status(new: JsonObject, old: JsonObject) -> None:
         new.pop("status", None)
 
 
-CLIENT_METADATA_FIELDS = ("annotations", "finalizers", "generateName", "labels", "ownerReferences")
-"""The metadata fields that clients can write.
+CLIENT_METADATA_FIELDS = ("annotations", "finalizers", "labels", "ownerReferences")
+"""The metadata fields that clients can write, except generateName.
 
-Pass this as `status_readonly_metadata` for kinds whose status updates must not change any metadata.
+Pass this as `status_readonly_metadata` where upstream's status strategy calls `ResetObjectMetaForStatus`.
 """
 
 
@@ -204,6 +204,8 @@ class Kind:
 
     If this is set, a status update shares the old object's spec instead of copying and defaulting it.
     """
+    default_labels: MutateHook = no_changes
+    """The part of `default` that derives labels from the spec. A status update takes them from the submitted spec."""
     validate: ValidateHook = no_errors
     validate_update: ValidateUpdateHook = no_update_errors
     validate_status_update: ValidateUpdateHook = no_update_errors
@@ -238,6 +240,8 @@ class Kind:
 
     That is so if upstream's strategy compares with `reflect.DeepEqual` instead of `equality.Semantic.DeepEqual`.
     """
+    dropped_changes_generation: bool = False
+    """Whether an update increments the generation even if it changes only fields that are then dropped."""
     generation_metadata_field: str = ""
     """A metadata field whose changes also increment the generation, except in status updates.
 

@@ -200,3 +200,11 @@ def validate_selector_unchanged(new: JsonObject, old: JsonObject) -> list[FieldE
     if selector != (old.get("spec") or {}).get("selector"):
         return [invalid_value("spec.selector", selector, "field is immutable")]
     return []
+
+
+def default_labels(obj: JsonObject) -> None:
+    """Give a Job or ReplicationController without labels those of its pod template, in place."""
+    labels = meta.labels(meta.spec(obj).get("template") or {})
+    if labels and not meta.labels(obj):
+        # Share the dict instead of copying it: a Job's `prepare_create` detects defaulted labels by identity.
+        obj["metadata"] = {**meta.metadata(obj), "labels": labels}

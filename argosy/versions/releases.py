@@ -35,6 +35,8 @@ RELEASE_CHANGES: Final = {
     "VersionFromFiles": ReleaseChange("0.5.0"),
     # Earlier releases ignored a file's timing settings, such as syncFrequency.
     "TimingFromFiles": ReleaseChange("0.6.0"),
+    # A Node that an earlier release stored with an invalid swap capacity must stay updatable.
+    "NodeSwapValidationOnUpdate": ReleaseChange("0.6.0"),
     "RecordedRelease": ReleaseChange("0.6.0"),
     # Objects are pruned when they are read, so this would erase data that earlier releases stored.
     "AdditionalPropertiesPruning": ReleaseChange("0.6.0"),

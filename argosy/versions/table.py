@@ -289,8 +289,10 @@ FIXED_GATES: Final = {
 """The other gates, by lifetime. No code reads them, so each accepts only its default."""
 
 CHANGES: Final = {
+    "AppArmorAnnotationsNotAdded": "1.34",
     "ContainerRestartPolicyDropping": "1.34",
     "CronJobPodConditionDefaulting": "1.34",
+    "DeviceClaimFieldDropping": "1.35",
     "ExternalIPsDeprecation": "1.36",
     "HPAAPIVersionValidation": "1.34",
     "InitContainerResizePolicyValidation": "1.36",

@@ -103,6 +103,9 @@ class Config:
     local_path_storage: bool = option(
         True, "create the default StorageClass local-path (volumes on the nodes' disks) if it does not exist"
     )
+    policy_type_checking: bool = option(
+        True, "type-check ValidatingAdmissionPolicies and write their status, as a controller does upstream"
+    )
     audit_policy_file: str = option("", "audit.k8s.io/v1 Policy file that selects the requests to log")
     audit_log_path: str = option("", "audit log file, or - for standard output")
     audit_log_format: str = option("json", "audit log format; only json is supported")

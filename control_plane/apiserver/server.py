@@ -164,7 +164,8 @@ class ApiServer:
                     self.components.aggregation, self.pipeline, self.config, self._host.clock
                 )
                 tasks.append(background.spawn(manager.run(), "aggregation"))
-            if self.components.resources.storage_resource(GROUP, VALIDATING_POLICIES_PLURAL) is not None:
+            policies = self.components.resources.storage_resource(GROUP, VALIDATING_POLICIES_PLURAL)
+            if policies is not None and self.config.policy_type_checking:
                 tasks.append(background.spawn(PolicyStatusController(self.pipeline).run(), "policy-status"))
             if self.components.resources.storage_resource(flow_defaults.GROUP, FLOW_SCHEMA_RESOURCE) is not None:
                 tasks.append(

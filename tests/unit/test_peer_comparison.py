@@ -67,3 +67,8 @@ def test_an_entry_excuses_only_its_own_consequence() -> None:
     line = "1.34 Secret create/ 400|{} = cannot unmarshal array into Go struct field Secret.data | <- {{}}"
     assert find_known(line.format(201)).consequence == "stricter"
     assert not find_known(line.format(500))
+
+
+def test_argosy_accepts_or_stores_something_else_only_where_upstream_has_a_bug() -> None:
+    forgiving = [known for known in KNOWN if known.consequence in ("accepts", "stores")]
+    assert [known.documented for known in forgiving if not known.upstream_bug] == []

@@ -67,10 +67,7 @@ def default(obj: JsonObject) -> None:
             spec[field] = value
     default_failure_policy(policy)
     default_template(spec)
-    labels = (spec["template"].get("metadata") or {}).get("labels")
-    if labels and not meta.labels(obj):
-        # Share the dict instead of copying it: `prepare_create` detects defaulted labels by identity.
-        obj["metadata"] = {**meta.metadata(obj), "labels": labels}
+    workload.default_labels(obj)
 
 
 def default_failure_policy(policy: JsonObject | None) -> None:
@@ -245,6 +242,7 @@ JOB = Kind(
     categories=("all",),
     subresources=(status_subresource("batch", "v1", "Job"),),
     default=default,
+    default_labels=workload.default_labels,
     validate=validate,
     warnings=get_warnings,
     validate_update=validate_update,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from argosy import versions
 from argosy.kinds import resource_lists
 from argosy.objects import names
 from argosy.objects.errors import (
@@ -68,11 +69,15 @@ def validate(node: JsonObject) -> list[FieldError]:
     """Validate a Node's taints, pod CIDRs, resource amounts, swap capacity and declared features."""
     spec, status = node.get("spec") or {}, node.get("status") or {}
     errors = validate_taints(spec.get("taints") or [], "metadata.taints") + _validate_cidrs(spec)
-    errors += _validate_amounts(status, {})
+    errors += _validate_amounts(status, {}) + _validate_swap(status)
+    return errors + _validate_features(status.get("declaredFeatures") or [], "status.declaredFeatures")
+
+
+def _validate_swap(status: JsonObject) -> list[FieldError]:
     swap = ((status.get("nodeInfo") or {}).get("swap") or {}).get("capacity")
     if swap is not None and swap <= 0:
-        errors.append(invalid_value("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero"))
-    return errors + _validate_features(status.get("declaredFeatures") or [], "status.declaredFeatures")
+        return [invalid_value("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero")]
+    return []
 
 
 def _validate_amounts(status: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -113,6 +118,9 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
         )
     if (new_spec.get("externalID") or "") != (old_spec.get("externalID") or ""):
         errors.append(forbidden_field("spec.externalID", "may not be updated"))
+    if versions.is_enabled("NodeSwapValidationOnUpdate"):
+        # As upstream, a status update can store an invalid capacity, which then blocks other updates.
+        errors += _validate_swap(new.get("status") or {})
     return errors + _validate_addresses(new.get("status") or {})
 
 

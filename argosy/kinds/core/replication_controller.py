@@ -27,11 +27,9 @@ def default(obj: JsonObject) -> None:
     if spec.get("replicas") is None:
         spec["replicas"] = 1
     labels = meta.labels(spec.get("template") or {})
-    if labels:
-        if not spec.get("selector"):
-            spec["selector"] = dict(labels)
-        if not meta.labels(obj):
-            obj.setdefault("metadata", {})["labels"] = dict(labels)
+    if labels and not spec.get("selector"):
+        spec["selector"] = dict(labels)
+    workload.default_labels(obj)
     if spec.get("template") is not None:
         default_template(spec)
 
@@ -71,6 +69,7 @@ REPLICATION_CONTROLLER = Kind(
     categories=("all",),
     subresources=(scale_subresource(), status_subresource("", "v1", "ReplicationController")),
     default=default,
+    default_labels=workload.default_labels,
     validate=validate,
     warnings=workload.get_warnings,
     validate_status_update=workload.validate_status_update,

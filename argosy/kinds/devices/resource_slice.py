@@ -104,6 +104,7 @@ RESOURCE_SLICE = Kind(
     validate_create=validate_create,
     validate_update=validate_update,
     has_generation=True,
+    dropped_changes_generation=True,
     fields={
         "spec.nodeName": lambda obj: columns.get_str(obj, "spec", "nodeName"),
         "spec.driver": lambda obj: columns.get_str(obj, "spec", "driver"),

@@ -211,7 +211,7 @@ FLOW_SCHEMA = Kind(
     validate_status_update=lambda new, _old: validate_conditions(new),
     prepare_create=reset_status,
     prepare_update=preserve_status,
-    status_readonly_metadata=CLIENT_METADATA_FIELDS,
+    status_readonly_metadata=(*CLIENT_METADATA_FIELDS, "generateName"),
     has_generation=True,
     columns=(
         columns.text_column(

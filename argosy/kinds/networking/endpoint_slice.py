@@ -194,6 +194,7 @@ ENDPOINT_SLICE = Kind(
     prepare_update=prepare_update,
     validate_update=validate_update,
     has_generation=True,
+    dropped_changes_generation=True,
     generation_metadata_field="labels",
     columns=(
         columns.text_column("AddressType", "addressType", description="IPv4, IPv6 or FQDN."),

@@ -126,3 +126,20 @@ def copy_apparmor_to_fields(pod: JsonObject) -> None:
         profile = _profile(annotations.get(APPARMOR_PREFIX + container.get("name", ""), ""), _APPARMOR_TYPES)
         if profile not in (None, shared) and not validate_apparmor(profile, ""):
             container.setdefault("securityContext", {}).setdefault("appArmorProfile", profile)
+
+
+def copy_apparmor_to_annotations(pod: JsonObject) -> None:
+    """Annotate a new pod with each container's AppArmor profile, as Kubernetes did for older kubelets until 1.33."""
+    spec = meta.spec(pod)
+    if (spec.get("os") or {}).get("name") == "windows":
+        return
+    shared = (spec.get("securityContext") or {}).get("appArmorProfile") or {}
+    text_by_type = {name: text for text, name in _APPARMOR_TYPES.items()}
+    for _, container in iter_containers(spec, ""):
+        profile = (container.get("securityContext") or {}).get("appArmorProfile") or shared
+        text = text_by_type.get(profile.get("type", ""))
+        if profile.get("type") == "Localhost" and "localhostProfile" in profile:
+            text = _LOCAL + profile["localhostProfile"]
+        if text:
+            added = {APPARMOR_PREFIX + container.get("name", ""): text}
+            pod["metadata"]["annotations"] = added | dict(meta.annotations(pod))

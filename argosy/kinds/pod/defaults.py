@@ -27,10 +27,13 @@ VOLUME_SOURCE_DEFAULTS: dict[str, JsonObject] = {
 _LABEL = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*"
 _HOST = rf"(?:{_LABEL}(?:\.{_LABEL})*|\[[0-9a-fA-F:]+\])(?::[0-9]+)?"
 _PART = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
+_DIGEST = r"sha256:[0-9a-f]{64}|sha384:[0-9a-f]{96}|sha512:[0-9a-f]{128}"
 IMAGE_REFERENCE_PATTERN = re.compile(
-    rf"(?:{_HOST}/)?{_PART}(?:/{_PART})*(?::(?P<tag>\w[\w.-]{{0,127}}))?(?P<digest>@\w[\w.+-]*:[0-9a-fA-F]{{32,}})?",
+    rf"(?![0-9a-f]{{64}}\Z)(?P<name>(?:{_HOST}/)?{_PART}(?:/{_PART})*)"
+    rf"(?::(?P<tag>\w[\w.-]{{0,127}}))?(?P<digest>@(?:{_DIGEST}))?",
     re.ASCII,
 )
+MAX_REPOSITORY_CHARS = 255
 
 
 def default_pull_policy(image: str) -> str:
@@ -42,7 +45,15 @@ def default_pull_policy(image: str) -> str:
     if found is None:
         return "IfNotPresent"
     is_latest = found["tag"] == "latest" or not (found["tag"] or found["digest"])
-    return "Always" if is_latest else "IfNotPresent"
+    return "Always" if is_latest and len(_repository(found["name"])) <= MAX_REPOSITORY_CHARS else "IfNotPresent"
+
+
+def _repository(name: str) -> str:
+    """Return an image's name without its registry, and with Docker Hub's implicit `library/`."""
+    host, slash, path = name.partition("/")
+    if not slash or (host != "localhost" and host == host.lower() and "." not in host and ":" not in host):
+        host, path = "docker.io", name
+    return f"library/{path}" if host in ("docker.io", "index.docker.io") and "/" not in path else path
 
 
 def _fill(obj: JsonObject, defaults: JsonObject) -> None:

@@ -9,7 +9,15 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.objects import names
-from argosy.objects.errors import FieldError, duplicate, internal_field, invalid_value, not_supported, required
+from argosy.objects.errors import (
+    FieldError,
+    duplicate,
+    forbidden_field,
+    internal_field,
+    invalid_value,
+    not_supported,
+    required,
+)
 from argosy.objects.types import JsonObject
 
 DEVICE_HEALTH_STATES: Final = ("Healthy", "Unhealthy", "Unknown")
@@ -101,7 +109,11 @@ def validate_container_statuses(status: JsonObject, spec: JsonObject) -> list[Fi
             path = f"status.{field}[{index}]"
             if user := (container.get("user") or {}).get("linux"):
                 errors += _validate_user(user, f"{path}.user.linux")
-            reported = container.get("allocatedResourcesStatus") if field in SPEC_FIELD_BY_STATUS_FIELD else None
+            reported = container.get("allocatedResourcesStatus")
+            if reported and field not in SPEC_FIELD_BY_STATUS_FIELD:
+                detail = "must not be specified in container status"
+                errors.append(forbidden_field(f"{path}.allocatedResourcesStatus", detail))
+                continue
             for place, resource in enumerate(reported or ()):
                 where = f"{path}.allocatedResourcesStatus[{place}]"
                 errors += _validate_resource(

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from argosy import versions
 from argosy.kinds.kind import preserve_status
 from argosy.kinds.pod.affinity_validation import PREFERRED_TERMS, REQUIRED_TERMS
-from argosy.kinds.pod.annotation_rules import copy_apparmor_to_fields
+from argosy.kinds.pod.annotation_rules import copy_apparmor_to_annotations, copy_apparmor_to_fields
 from argosy.kinds.pod.defaults import DEFAULT_TERMINATION_GRACE_S
 from argosy.objects import meta
 from argosy.objects.pod_qos import qos_class
@@ -21,6 +21,8 @@ def prepare_create(pod: JsonObject) -> None:
     _fix_negative_grace_period(spec)
     _join_label_keys(spec, meta.labels(pod))
     copy_apparmor_to_fields(pod)
+    if not versions.is_enabled("AppArmorAnnotationsNotAdded"):
+        copy_apparmor_to_annotations(pod)
     if spec.get("schedulingGates"):
         status["conditions"] = [
             {

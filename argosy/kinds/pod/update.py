@@ -170,23 +170,28 @@ def validate_ephemeral_update(new: JsonObject, old: JsonObject) -> list[FieldErr
     return errors
 
 
+def _may_restart(spec: JsonObject, group: str, name: str, exit_code: int) -> bool:
+    """Return whether a status update may take a container out of the terminated state."""
+    if group == "ephemeralContainers":
+        return False
+    if has_restart_all_rule(spec):
+        return True
+    container = next((item for item in spec.get(group) or () if item["name"] == name), None)
+    if group == "containers" and versions.is_enabled("ContainerRestartRules"):
+        return container is not None and should_restart(spec, container, exit_code)
+    return should_restart(spec, {}, exit_code) or should_restart(spec, container or {}, exit_code)
+
+
 def _check_transitions(new: JsonObject, old: JsonObject, spec: JsonObject, group: str) -> list[FieldError]:
     """Reject moving a terminated container that must not restart back to a non-terminated state."""
     field = f"{group[:-1]}Statuses"
-    alive = {item.get("name") for item in new.get(field) or () if (item.get("state") or {}).get("terminated") is None}
-    containers = {item["name"]: item for item in spec.get(group) or ()}
     errors: list[FieldError] = []
     for index, before in enumerate(old.get(field) or ()):
-        ended = (before.get("state") or {}).get("terminated")
-        if ended is None:
+        ended, name = (before.get("state") or {}).get("terminated"), before.get("name", "")
+        if ended is None or _may_restart(spec, group, name, ended.get("exitCode", 0)):
             continue
-        container = containers.get(before.get("name"), {})
-        code = ended.get("exitCode", 0)
-        if group != "ephemeralContainers" and (
-            should_restart(spec, container, code) or (code != 0 and spec.get("restartPolicy") == "OnFailure")
-        ):
-            continue
-        if before.get("name") in alive:
+        states = (item.get("state") or {} for item in new.get(field) or () if item.get("name", "") == name)
+        if any(state.get("terminated") is None for state in states):
             path = f"status.{field}[{index}].state"
             errors.append(forbidden_field(path, "may not be transitioned to non-terminated state"))
     return errors
@@ -209,8 +214,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
         errors.append(invalid_value("status.qosClass", after.get("qosClass", ""), "field is immutable"))
     if (seen := after.get("observedGeneration", 0)) < 0:
         errors.append(invalid_value("status.observedGeneration", seen, "must be a non-negative integer"))
-    groups = () if spec.get("restartPolicy", "Always") == "Always" or has_restart_all_rule(spec) else CONTAINER_FIELDS
-    for group in (*groups, "ephemeralContainers"):
+    for group in (*CONTAINER_FIELDS, "ephemeralContainers"):
         errors += _check_transitions(after, before, spec, group)
     for index, condition in enumerate(after.get("conditions") or ()):
         kind = condition.get("type", "")

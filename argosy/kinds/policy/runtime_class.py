@@ -15,13 +15,6 @@ from argosy.objects.types import JsonObject
 TOLERATION_FIELDS: Final = ("key", "operator", "value", "effect", "tolerationSeconds")
 
 
-def default(obj: JsonObject) -> None:
-    """Rewrite the quantities in a RuntimeClass's pod overhead in canonical form, in place."""
-    overhead = obj.get("overhead")
-    if isinstance(overhead, dict):
-        resource_lists.canonicalize_quantities(overhead.get("podFixed"))
-
-
 def validate(obj: JsonObject) -> list[FieldError]:
     """Validate a RuntimeClass's handler, overhead, node selector and tolerations."""
     handler = obj.get("handler", "")
@@ -59,7 +52,6 @@ RUNTIME_CLASS = Kind(
     plural="runtimeclasses",
     singular="runtimeclass",
     namespaced=False,
-    default=default,
     validate=validate,
     warnings=get_warnings,
     warn_on_every_update=True,

@@ -126,6 +126,8 @@ class ApiRequest:
     """The IPs and ports that the current attempt at a Service update acquires and releases."""
     empty_fields: Sequence[FieldPath] = ()
     """The lists and maps that the client wrote as empty. Decoding drops them, but a few upstream rules see them."""
+    exact_times: Mapping[FieldPath, str] = field(default_factory=dict)
+    """The times that the client wrote with a fraction of a second, which counts when they are compared."""
     raises_generation: bool = False
     """Whether decoding dropped something that upstream counts as a change of a custom resource."""
 

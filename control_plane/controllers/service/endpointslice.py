@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import partial
 
+from argosy import versions
 from argosy.base.component_pods import is_component_pod
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status, service_pods
@@ -261,6 +262,8 @@ def _hints(service: JsonObject, endpoint: JsonObject) -> JsonObject:
     hints: JsonObject = {}
     if endpoint.get("zone"):
         hints["forZones"] = [{"name": endpoint["zone"]}]
-    if distribution == SAME_NODE_DISTRIBUTION and endpoint.get("nodeName"):
+    # Without the gate, the API server would drop the hint but increment the generation, which starts another sync.
+    is_same_node = distribution == SAME_NODE_DISTRIBUTION and versions.is_enabled("PreferSameTrafficDistribution")
+    if is_same_node and endpoint.get("nodeName"):
         hints["forNodes"] = [{"name": endpoint["nodeName"]}]
     return hints

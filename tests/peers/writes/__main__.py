@@ -21,7 +21,7 @@ from tests.peers.answers import Response
 from tests.peers.comparison import Server
 from tests.peers.writes import custom_cases, servers
 from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
-from tests.peers.writes.differences import compare, list_leaves
+from tests.peers.writes.differences import compare, hide_dry_run_port, list_leaves
 from tests.peers.writes.known import Consequence, KnownDifference, find_consequence, find_known
 from tests.termination import interrupt_on_termination
 
@@ -102,6 +102,8 @@ class Report:
         listed = set()
         outcomes = set()
         theirs = Response(step.status, (), step.response)
+        if step.verb == "dry-run" and case.kind == "Service":
+            response, theirs = (hide_dry_run_port(each, step.body) for each in (response, theirs))
         for difference in compare(response, theirs):
             request = f"{self._version} {case.kind} {step.verb}/{step.subresource}"
             line = f"{request} {difference.place} = {difference.text} <- {json.dumps(step.body)}".replace("\n", " ")

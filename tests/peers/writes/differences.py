@@ -38,6 +38,17 @@ def compare(ours: Response, theirs: Response) -> list[Difference]:
     return [Difference(codes, f"{message(ours)} | {message(theirs)}")]
 
 
+def hide_dry_run_port(response: Response, sent: Any) -> Response:
+    """Return a dry run's response with a placeholder for a health check port that the request did not choose.
+
+    Upstream's dry run takes the port after the last requested one, which may be a generated value by chance.
+    """
+    spec = response.body.get("spec") if response.status < 300 else None
+    if not isinstance(spec, dict) or "healthCheckNodePort" not in spec or sent["spec"].get("healthCheckNodePort"):
+        return response
+    return Response(response.status, (), response.body | {"spec": spec | {"healthCheckNodePort": "(allocated)"}})
+
+
 def list_leaves(difference: Difference) -> list[str]:
     """Return the fields that differ. Unlike its place, they stay the same when a sibling comes or goes."""
     absent = json.dumps(_ABSENT)

@@ -1,7 +1,7 @@
 # The differences that docs/reference/differences.md lists. A pattern is searched for in a line of the report, which
 # reads: VERSION KIND VERB/SUBRESOURCE WHAT = ARGOSY | UPSTREAM <- BODY. Status codes are written ARGOSY|UPSTREAM.
 # An entry excuses only differences that have its consequence; see `Consequence` in known.py. If both servers return
-# 422, the difference is counted and needs no entry.
+# 422, the difference is counted and needs no entry. `accepts` and `stores` need an `upstream_bug`.
 - documented: Some malformed requests get a 4xx code where upstream gives 500
   consequence: code
   patterns:
@@ -26,20 +26,11 @@
   patterns:
   - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
   - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices|ingress|egress|subsets|namespaceSelector|objectSelector)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|allocatedResources|matchLabels)": \{\})'
-- documented: Fractions of a second are dropped before
+- documented: Repeating a time with a fraction of a second
   consequence: ownership
   patterns:
   - ' Node replace/ object \.metadata\.managedFields[^<]*f:taints.* <- .*"timeAdded": "[^"]*05\.5\+01:00'
   - 'object \.metadata\.managedFields[^<]*f:(lastPhaseTransitionTime|containerStatuses).* <- .*05\.5\+01:00'
-- documented: Fractions of a second are dropped before
-  consequence: accepts
-  patterns:
-  - 'only upstream rejects (status\.\w+Time|spec|spec\.template) = .* <- .*05\.5\+01:00'
-- documented: Fractions of a second are dropped before
-  consequence: stores
-  patterns:
-  - 'object \.status\.lastPhaseTransitionTime = "\(now\)" \| "2026-01-02T02:04:05Z"'
-  - ' CronJob replace/ object \.metadata\.generation = .* <- .*05\.5\+01:00'
 - documented: Reviews have no `managedFields`
   consequence: reviews
   patterns:
@@ -52,24 +43,6 @@
   consequence: reviews
   patterns:
   - 'SelfSubjectRulesReview \S+ object \.(metadata|spec|status\.\w+Rules)'
-- documented: The API server itself type-checks ValidatingAdmissionPolicies
-  consequence: stores
-  patterns:
-  - 'ValidatingAdmissionPolicy \S+ object \S*status'
-- documented: '`generateName` is validated only on create'
-  consequence: accepts
-  patterns:
-  - ' (?!dry-run|create)[\w-]+/\w* \S+ only upstream rejects metadata\.generateName '
-- documented: A dropped field does not increase the generation
-  consequence: stores
-  patterns:
-  - 'EndpointSlice \S+ object \.metadata\.generation = .* <- .*deprecatedTopology'
-  - 'ResourceSlice \S+ object \.metadata\.generation = .* <- .*(taints|Counters|NodeSelection|bind|MultipleAlloc|requestPolicy|nodeName|nodeSelector|allNodes)'
-  - '^1\.33 EndpointSlice \S+ object \.metadata\.generation = .* <- .*"forNodes": \[\{'
-- documented: A status update that omits a Job's labels
-  consequence: stores
-  patterns:
-  - '(Job|ReplicationController) \w+/status object \.metadata\.(labels|managedFields\S+f:metadata)'
 - documented: is rejected if it sets `deletionTimestamp`
   consequence: stricter
   patterns:
@@ -79,6 +52,8 @@
   consequence: ownership
   patterns:
   - '^1\.34 ResourceClaim \w+/status object \.metadata\.managedFields[^<]*f:metadata'
+  - '(Job|ReplicationController) \w+/status object \.metadata\.managedFields\S+f:metadata'
+  - ' (ValidatingAdmissionPolicy|VolumeAttachment) \w+/status object \.metadata\.managedFields[^<]*f:generateName'
   - ' \w+/(resize|ephemeralcontainers|approval) object \.metadata\.managedFields'
   - 'CertificateSigningRequest (apply/|\w+/status) object \.metadata\.managedFields'
   - 'ServiceCIDR (\w+/status object \.metadata\.managedFields|\S+ object \.metadata\.managedFields\S+/\.f:status = "\(absent\)")'
@@ -87,18 +62,6 @@
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
   - ' CustomResource \w+/status object \.metadata\.managedFields = .* \| "\(absent\)" <- .*"spec"'
   - 'ServiceCIDR replace/ object \S+peers/Update/status = .* \| "\(absent\)" <- .*"conditions"'
-- documented: a claim's `tolerations` and `distinctAttribute` are dropped
-  consequence: ownership
-  patterns:
-  - '^1\.34 ResourceClaim (apply|replace)/ object \S+f:constraints = "\(absent\)" .* <- .*"distinctAttribute"'
-- documented: a claim's `tolerations` and `distinctAttribute` are dropped
-  consequence: stores
-  patterns:
-  - '^1\.34 ResourceClaim\w* \S+ (object|\S+ only upstream rejects) \S+(tolerations|distinctAttribute)'
-- documented: An update tolerates the errors that the stored object already has
-  consequence: accepts
-  patterns:
-  - 'Node (?!dry-run|create)\w+/ \S+ only upstream rejects metadata\.nodeSwapStatus'
 - documented: Some checks that were added later apply to every version
   consequence: stricter
   patterns:
@@ -116,16 +79,13 @@
   - 'Service \S+ 422\|20[01] only Argosy rejects \S+ = .*not in the valid range'
 - documented: An ExternalName Service never has an `internalTrafficPolicy`
   consequence: stores
+  upstream_bug: https://github.com/kubernetes/kubernetes/pull/104846
   patterns:
   - 'Service \w+/status object \.spec\.internalTrafficPolicy = "\(absent\)"'
 - documented: '`fieldRef` is parsed more strictly'
   consequence: stricter
   patterns:
   - 'ValidatingAdmissionPolicy \w+/status \S+ only Argosy rejects \S+fieldRef '
-- documented: An image name that is too long
-  consequence: stores
-  patterns:
-  - 'object \S+[pP]ullPolicy = "Always" \| "IfNotPresent" <- .*x{254}'
 - documented: does not return a submitted status
   consequence: reviews
   patterns:
@@ -139,26 +99,14 @@
   patterns:
   - '(FlowSchema|PriorityLevelConfiguration) \S+ object \.metadata\.managedFields = .* \| "\(absent\)" <- .*conditions'
   - 'FlowSchema (?!dry-run|create)\w+/ object \S+peers/Update/\.f:spec = \{.* \| "\(absent\)" <- \{"metadata"'
-- documented: Every map of quantities is rounded up
+- documented: an unrounded amount in a container's status
   consequence: ownership
   patterns:
   - 'Pod \w+/status object \.metadata\.managedFields[^<]*ontainerStatuses.* <- .*"0\.0001"'
-- documented: Every map of quantities is rounded up
-  consequence: stores
-  patterns:
-  - 'RuntimeClass \S+ object \.overhead\.podFixed\.\S+ = "1m" \| "\d+[un]"'
 - documented: Bytes must be base64
   consequence: stricter
   patterns:
   - 'Secret \S+ 400\|\d+ = [^<]*cannot unmarshal array into Go struct field Secret\.data'
-- documented: A `distinctAttribute` therefore does not keep `consumedCapacity`
-  consequence: stores
-  patterns:
-  - '^1\.34 ResourceClaim \w+/status object \S+\.consumedCapacity = "\(absent\)" .* <- .*"consumedCapacity"'
-- documented: A `distinctAttribute` therefore does not keep `consumedCapacity`
-  consequence: accepts
-  patterns:
-  - '^1\.34 ResourceClaim \w+/status 200\|422 only upstream rejects status\.allocation = .*immutable <- .*"consumedCapacity"'
 - documented: are validated strictly even without `StrictIPCIDRValidation`
   consequence: stricter
   patterns:
@@ -167,22 +115,10 @@
   consequence: reviews
   patterns:
   - ' TokenReview \S+ object \.status\..* <- .*"token": " '
-- documented: also ignores `generateName`
-  consequence: stores
-  patterns:
-  - ' \w+/status object \.metadata\.generateName = '
 - documented: A LimitRange needs a name
   consequence: stricter
   patterns:
   - 'LimitRange dry-run/ 422\|201 only Argosy rejects metadata\.name = \S+ Required'
-- documented: a new pod's `appArmorProfile` is not copied to annotations
-  consequence: stores
-  patterns:
-  - '^1\.33 Pod \S+ object \.metadata\.annotations\S* = "\(absent\)" \| \S+container\.apparmor\.security'
-- documented: a new pod's `appArmorProfile` is not copied to annotations
-  consequence: accepts
-  patterns:
-  - '^1\.33 Pod \S+ \S+ only upstream rejects \S+ = [^<]*may not remove or update AppArmor annotations'
 - documented: does not affect its QoS class
   consequence: stores
   upstream_bug: https://github.com/kubernetes/kubernetes/issues/135082
@@ -193,7 +129,3 @@
   consequence: reviews
   patterns:
   - ' TokenReview \S+ object \.metadata\.(uid|selfLink|deletionGracePeriodSeconds) = [^<]* \| "\(absent\)"'
-- documented: An apply to a CSR's status removes the fields
-  consequence: stores
-  patterns:
-  - ' CertificateSigningRequest apply/status object \.status\.conditions\[\]\.message = "\(absent\)"'

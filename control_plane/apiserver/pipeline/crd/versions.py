@@ -75,7 +75,7 @@ def _version(crd: JsonObject, version: JsonObject) -> CrdVersion:
         validate_status_update=rules.validate_status_update,
         prepare_create=_without_status(node) if has_status else no_changes,
         prepare_update=preserve_status if has_status else no_update_changes,
-        status_readonly_metadata=CLIENT_METADATA_FIELDS,
+        status_readonly_metadata=(*CLIENT_METADATA_FIELDS, "generateName"),
         columns=printer_columns(version),
         fields=_fields(version),
         has_generation=True,

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
+from argosy.control_plane.apiserver.pipeline.subresources.partial_update import (
+    serve_partial_update,
+    with_generate_name,
+)
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.objects import meta
@@ -20,4 +23,4 @@ def _add_ephemeral(context: HandlerContext, sent: JsonObject, old: JsonObject) -
     new["spec"].pop("ephemeralContainers", None)
     if given := meta.spec(sent).get("ephemeralContainers"):
         new["spec"]["ephemeralContainers"] = meta.copy(given)
-    return new
+    return with_generate_name(new, sent)

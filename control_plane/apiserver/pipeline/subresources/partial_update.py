@@ -68,3 +68,11 @@ async def serve_partial_update(context: HandlerContext, request: ApiRequest, mer
         return await admit_and_validate_update(context, request, merge(context, new, old.obj), old)
 
     return await build_object_result(served, await guaranteed_update(context, request, patched))
+
+
+def with_generate_name(new: JsonObject, sent: JsonObject) -> JsonObject:
+    """Return `new` with the submitted generateName, which upstream does not reset with the other metadata."""
+    metadata = {key: value for key, value in new["metadata"].items() if key != "generateName"}
+    if prefix := sent["metadata"].get("generateName"):
+        metadata["generateName"] = prefix
+    return new | {"metadata": metadata}

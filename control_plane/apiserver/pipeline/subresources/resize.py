@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
+from argosy.control_plane.apiserver.pipeline.subresources.partial_update import (
+    serve_partial_update,
+    with_generate_name,
+)
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.kinds.pod import resize as pod_resize
@@ -19,4 +22,4 @@ def _resize(context: HandlerContext, sent: JsonObject, old: JsonObject) -> JsonO
 
     The change is not validated here. The Pod kind's `validate_subresources` hook does that.
     """
-    return pod_resize.apply_resize(sent, old)
+    return with_generate_name(pod_resize.apply_resize(sent, old), sent)

@@ -89,6 +89,7 @@ async def decode_request_body(request: ApiRequest, schemas: SchemaRegistry, expe
 def record_check(request: ApiRequest, result: CheckResult) -> None:
     """Keep what later steps need from the schema check of the object that a request writes."""
     request.empty_fields, request.raises_generation = result.empty_fields, result.raises_generation
+    request.exact_times = result.exact_times
     if result.warning:
         request.warn(result.warning)
 

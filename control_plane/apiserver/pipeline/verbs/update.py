@@ -7,7 +7,7 @@ revision that was read, so no locks are needed and no write is lost.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import Final
 
@@ -25,6 +25,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.context import (
     write_with_size_fallback,
 )
 from argosy.control_plane.apiserver.pipeline.verbs.create import NameTaken, create_object
+from argosy.control_plane.apiserver.pipeline.verbs.exact_times import showing_fractions
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, PatchType
 from argosy.control_plane.apiserver.state.resources import ServedResource
@@ -160,6 +161,7 @@ async def admit_and_validate_update(
     kind = request.resource.kind
     body.ensure_namespace_matches(request, new)
     if request.subresource == "status":
+        kind.default_labels(new)
         _reset_all_but_status(new, old.obj, kind)
     await offload.run_offloaded(
         request.size_bytes, lambda: _prepare(context, request, new, old.obj, record_managed_fields)
@@ -167,11 +169,13 @@ async def admit_and_validate_update(
     attributes = AdmissionAttributes(AdmissionOperation.UPDATE, request, new, old.obj)
     with _showing_resource_version(new, old):
         await field_managers.run_mutating_admission(context, attributes)
-    if request.subresource == "status":
-        if attributes.needs_reinvocation:  # A webhook or policy may have changed more than the status.
-            _reset_all_but_status(new, old.obj, kind)
-        kind.prepare_status_update(new, old.obj, rfc3339(context.host.clock.now()))
-    if failures := await offload.run_offloaded(request.size_bytes, lambda: _complete(request, new, old.obj)):
+    if request.subresource == "status" and attributes.needs_reinvocation:
+        _reset_all_but_status(new, old.obj, kind)  # A webhook or policy may have changed more than the status.
+    with showing_fractions(request, new) if request.exact_times else nullcontext():
+        if request.subresource == "status":
+            kind.prepare_status_update(new, old.obj, rfc3339(context.host.clock.now()))
+        failures = await offload.run_offloaded(request.size_bytes, lambda: _complete(request, new, old.obj))
+    if failures:
         context.allocator.check_families(request, new, old.obj)
         raise await context.admission.build_invalid_error(attributes, failures)
     request.allocations = context.allocator.plan_update(request, new, old.obj)
@@ -242,14 +246,18 @@ def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[Fie
     kind = request.resource.kind
     if request.empty_fields:
         empty_values.complete(new)  # Comparisons with the old object must not tell an empty list from null.
+    if kind.dropped_changes_generation:
+        metadata.bump_generation(new, old, kind, request.subresource, request.empty_fields)
     if not kind.custom:
         drop_disabled_fields(kind.kind, new, old)
     if not request.subresource:
         kind.prepare_update(new, old)
-    metadata.bump_generation(new, old, kind, request.subresource, request.empty_fields)
+    if not kind.dropped_changes_generation:
+        metadata.bump_generation(new, old, kind, request.subresource, request.empty_fields)
     if request.raises_generation and not request.subresource:
         new["metadata"]["generation"] = meta.generation(old) + 1
     failures = metadata.validate(new, kind, is_create=False) + metadata.validate_update(new, old)
+    failures += metadata.validate_prefix_update(new, old, kind, request.subresource)
     if request.subresource == "status":
         failures += kind.validate_status_update(new, old)
     else:

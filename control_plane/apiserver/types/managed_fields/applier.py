@@ -65,6 +65,8 @@ _WRITABLE = {
     "finalize": ("f:spec", "f:finalizers"),
 }
 """The only field that an apply to each of these subresources can own and change."""
+_UNOWNED_STATUS = {"v1.CertificateSigningRequest": "f:conditions"}
+"""The field that an apply to a kind's status can change but never owns, and therefore never removes."""
 
 
 def _resizable(fields: FieldSetNode) -> FieldSetNode:
@@ -164,7 +166,7 @@ class ServerSideApply:
         managed.owners[self._owner] = OwnedFields(mine, self._api_version, rfc3339(self._now_s))
         merged = merge_applied(self._live, self._applied, self._type)
         if previous is not None and previous.fields:
-            merged = self._prune(merged, previous.fields, managed)
+            merged = self._prune(merged, self._writable(previous.fields), managed)
         conflicts = self._find_conflicts(merged, managed)
         if conflicts and not force:
             conflicts = self._remaining_conflicts(conflicts)
@@ -207,6 +209,9 @@ class ServerSideApply:
             given = fields.get("f:metadata", {})
             metadata = {key: node for key, node in given.items() if key[2:] not in self._preserved_metadata}
             found = {key: node for key, node in fields.items() if key == "f:status"}
+            if found and (unowned := _UNOWNED_STATUS.get(self._type.go_name)):
+                owned = {key: node for key, node in found["f:status"].items() if key != unowned}
+                found = {"f:status": owned} if owned else {}
             return {**found, "f:metadata": metadata} if metadata else found
         if self._owner.subresource == "resize":
             return _resizable(fields)

@@ -28,9 +28,13 @@ class ListKeyError(ValueError):
     """A list item has no valid key to identify it."""
 
 
+_OMITTED = object()
+"""Stands for a key field that a list item omits and that has no default."""
+
+
 @lru_cache(maxsize=8192, typed=True)
 def _key_element(names: tuple[str, ...], *values: object) -> str:
-    keys = {name: value for name, value in zip(names, values, strict=True) if value is not None}
+    keys = {name: value for name, value in zip(names, values, strict=True) if value is not _OMITTED}
     return "k:" + orjson.dumps(whole_floats.to_integers(keys), option=orjson.OPT_SORT_KEYS).decode()
 
 
@@ -53,13 +57,14 @@ def path_element(item: Any, list_type: SchemaType) -> str:
         return _key_element(list_type.map_keys, only)
     values: list[object] = []
     for name in list_type.map_keys:
-        value = item.get(name)
-        if value is None:
-            value = _default_key(list_type, name)
+        # As upstream, a null gets no default, so an applied item with a null key matches no stored item.
+        value = item[name] if name in item else _default_key(list_type, name)
+        if value is None and name not in item:
+            value = _OMITTED
         if isinstance(value, dict | list):
             raise ListKeyError(f"key field {name!r} must be a scalar")
         values.append(value)
-    if all(value is None for value in values):
+    if all(value is _OMITTED for value in values):
         missing = " ".join(f'"{name}"' for name in list_type.map_keys)
         raise ListKeyError(
             f"associative list with keys has an element that omits all key fields [{missing}] "

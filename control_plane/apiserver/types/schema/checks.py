@@ -12,13 +12,22 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from argosy.control_plane.apiserver.types.schema import embedded_structs, go_scalars
+from argosy.control_plane.apiserver.types.schema import embedded_structs, go_scalars, go_times
 from argosy.control_plane.apiserver.types.schema.types import ZERO_VALUES, ScalarType, SchemaType, TypeKind
 from argosy.objects import quantity
 
 MAX_UNKNOWN_FIELDS = 100
 """Upstream's limit on the number of strict decoding errors."""
 MAX_EMPTY_FIELDS = 1000
+"""The limit on the empty fields and the times with fractions that are reported."""
+_UNROUNDED_MAPS = frozenset(
+    (
+        ("CapacityRequirements", "requests"),
+        ("DeviceRequestAllocationResult", "consumedCapacity"),
+        ("Overhead", "podFixed"),
+    )
+)
+"""The maps of quantities that upstream's defaulting does not round up to thousandths, by struct and field."""
 
 
 @dataclass(slots=True)
@@ -35,6 +44,13 @@ class DecodeProblem:
     """The name of the innermost Go struct that contains the value."""
     is_empty: bool = False
     """True for a list, map or bytes field that is present but empty. It is no error, but Go can tell it from nil."""
+    exact_time: str = ""
+    """The time in UTC, if it had a fraction of a second. It is no error, but Go compares the fraction."""
+
+    @property
+    def is_harmless(self) -> bool:
+        """Whether this is neither an unknown field nor an undecodable value."""
+        return self.is_empty or bool(self.exact_time)
 
     @property
     def is_undecodable(self) -> bool:
@@ -106,6 +122,8 @@ class CheckCompiler:
         self._pinned_types.append(built)  # Keep the type alive, so that its id() is not reused.
         for name, item in built.fields.items():
             entry = self.value_check(item.type)
+            if item.type.element is not None and (built.short_name, name) in _UNROUNDED_MAPS:
+                entry.nested = _map_check(self.value_check(item.type.element), self._empty(item.type.element))
             is_nilable = item.type.shape in (TypeKind.LIST, TypeKind.MAP) or item.type.scalar is ScalarType.BYTES
             entries[name] = (entry.expected, entry.nested, entry.convert, entry.type, item.omits_zero, is_nilable)
         return check
@@ -235,8 +253,9 @@ def _add_nested_problems(
         return found
     findings += found
     if len(findings) > 2 * (MAX_UNKNOWN_FIELDS + MAX_EMPTY_FIELDS):
-        unknown = [finding for finding in findings if not finding.is_empty]
-        return unknown[:MAX_UNKNOWN_FIELDS] + [finding for finding in findings if finding.is_empty][:MAX_EMPTY_FIELDS]
+        unknown = [finding for finding in findings if not finding.is_harmless]
+        harmless = [finding for finding in findings if finding.is_harmless]
+        return unknown[:MAX_UNKNOWN_FIELDS] + harmless[:MAX_EMPTY_FIELDS]
     return findings
 
 
@@ -276,6 +295,8 @@ def _struct_check(
                 if found is not None:
                     return _add_nested_problems(None, found, key, name)
                 if kept is not None:
+                    if kept != item and entry[3].scalar is ScalarType.TIME and (exact := go_times.exact_time(item)):
+                        findings = _add_nested_problems(findings, [DecodeProblem([], exact_time=exact)], key)
                     if kept is not item:
                         value[key] = kept
                     continue

@@ -81,6 +81,13 @@ def normalize_time(text: str) -> str | None:
     return None if moment == _ZERO else format_datetime(moment)
 
 
+def exact_time(text: str) -> str:
+    """Return a valid metav1.Time in UTC with its fraction of a second, or an empty string if it has none."""
+    found = re.search(r"[.,](\d{1,9})", text)
+    fraction = found[1].rstrip("0") if found else ""
+    return fraction and f"{str(normalize_time(text))[:-1]}.{fraction}Z"
+
+
 def normalize_micro_time(text: str) -> str | None:
     """Normalize a metav1.MicroTime to UTC, as Go does. Return None for Go's zero time."""
     if _is_canonical(text):

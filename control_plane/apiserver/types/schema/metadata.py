@@ -36,6 +36,12 @@ LENIENT_FINALIZER_GROUPS: Final = frozenset(
     )
 )
 """API groups whose objects, like custom resources, may have finalizers without a domain prefix."""
+LENIENT_PREFIX_KINDS: Final = frozenset(
+    "CSIDriver CertificateSigningRequest CronJob CustomResourceDefinition DaemonSet Deployment Event "  # noqa: SIM905
+    "HorizontalPodAutoscaler Lease PodDisruptionBudget PodTemplate PriorityClass ReplicaSet ResourceQuota "
+    "ResourceSlice Service ServiceCIDR StatefulSet".split()
+)
+"""The built-in kinds in whose updates generateName need only be a path segment, instead of a prefix of a name."""
 IMMUTABLE_MESSAGE: Final = "field is immutable"
 PRESERVED_IF_OMITTED: Final = ("uid", "deletionGracePeriodSeconds")
 IMMUTABLE_FIELDS: Final = ("name", "namespace", "uid", "deletionTimestamp", "deletionGracePeriodSeconds")
@@ -127,7 +133,7 @@ def validate_name(kind: Kind, name: str) -> list[str]:
 
 
 def validate(obj: JsonObject, kind: Kind, *, is_create: bool = True) -> list[FieldError]:
-    """Return the errors in an object's metadata. generateName is checked only if `is_create`, that is, on create."""
+    """Return the errors in an object's metadata. For an update, `validate_prefix_update` checks generateName."""
     metadata = obj["metadata"]
     found: list[FieldError] = []
     if is_create and (prefix := metadata.get("generateName")):
@@ -256,6 +262,19 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
             )
             found.append(errors.forbidden_field("metadata.finalizers", detail))
     return found
+
+
+def validate_prefix_update(new: JsonObject, old: JsonObject, kind: Kind, subresource: str) -> list[FieldError]:
+    """Return the errors in a generateName that an update changes. One that is already stored is tolerated."""
+    prefix = new["metadata"].get("generateName")
+    if not prefix or prefix == old["metadata"].get("generateName"):
+        return []
+    is_lenient = subresource in ("status", "finalize") and kind.kind != "VolumeAttachment"
+    # Any suffix makes a valid path segment of `.` and `..`.
+    problems = names.check_path_segment(f"{prefix}a")
+    if not (problems or is_lenient or kind.custom or kind.name_is_path_segment or kind.kind in LENIENT_PREFIX_KINDS):
+        problems = validate_name(kind, names.mask_trailing_dash(prefix))
+    return [errors.invalid_value("metadata.generateName", prefix, text) for text in problems]
 
 
 def bump_generation(

@@ -33,6 +33,8 @@ class CheckResult:
     """Those of `errors` that are in a custom resource's embedded resources, as validation would report them."""
     empty_fields: list[FieldPath] = field(default_factory=list)
     """The paths of the lists, maps and bytes that were present but empty. The check has dropped most of them."""
+    exact_times: dict[FieldPath, str] = field(default_factory=dict)
+    """The times that had a fraction of a second, by path. The check has dropped the fractions."""
     raises_generation: bool = False
     """True if upstream counts the write as a change, even if what it stores is the same."""
     warning: str = ""
@@ -69,6 +71,9 @@ class CompiledSchema:
         for finding in self._check(obj) or ():
             if finding.is_empty:
                 result.empty_fields.append(tuple(finding.path))
+                continue
+            if finding.exact_time:
+                result.exact_times[tuple(finding.path)] = finding.exact_time
                 continue
             path = status.shorten(checks.format_path(finding.path))
             if finding.message or finding.go_type:

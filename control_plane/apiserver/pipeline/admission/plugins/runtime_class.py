@@ -9,6 +9,7 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.kinds import resource_lists
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -36,14 +37,15 @@ class RuntimeClassAdmission(AdmissionPlugin):
         entry = self._classes.get(name) if name else None
         if name and entry is None:
             raise attributes.forbidden_error(f'pod rejected: RuntimeClass "{name}" not found')
-        overhead = (entry.obj.get("overhead") or {}).get("podFixed") if entry is not None else None
+        overhead = dict((entry.obj.get("overhead") or {}).get("podFixed") or {}) if entry is not None else {}
+        resource_lists.canonicalize_quantities(overhead)  # A pod's amounts are rounded, unlike those of its class.
         given = spec.get("overhead")
         if given and overhead and not equal_by_value({"podFixed": given}, {"podFixed": overhead}, "node.Overhead"):
             raise attributes.forbidden_error(
                 "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
             )
         if overhead:
-            spec["overhead"] = dict(overhead)
+            spec["overhead"] = overhead
         if entry is not None:
             _schedule(attributes, spec, entry.obj.get("scheduling") or {}, name)
 

@@ -102,6 +102,7 @@ class VersionConverter:
         _restore_server_metadata(new, obj)
         empty_values.complete(new, keep_empty_lists=True)
         attributes.request.empty_fields = result.empty_fields  # Upstream also encodes and decodes the object here.
+        attributes.request.exact_times = result.exact_times
         if new == obj:
             return False
         obj.clear()

@@ -479,7 +479,7 @@ def test_status_rules() -> None:
     assert [str(error) for error in POD.validate_status_update({**old, "status": back}, old)] == [
         "status.containerStatuses[0].state: Forbidden: may not be transitioned to non-terminated state"
     ]
-    always = {**old, "spec": {"restartPolicy": "Always"}}
+    always = {**old, "spec": {"restartPolicy": "Always", "containers": [{"name": "c"}]}}
     assert POD.validate_status_update({**always, "status": back}, always) == []
     assert POD.validate_status_update({"status": {"qosClass": "BestEffort"}}, old) != []
 
