@@ -12,12 +12,20 @@ from typing import Any, Final
 import orjson
 
 _WITH_ZERO_FRACTION: Final = re.compile(rb"\.0(?:[,}\]]|\Z)")
-_WITH_EXPONENT: Final = re.compile(rb"e\+?1[6-8](?:[,}\]]|\Z)")
+# The form of the exponent depends on orjson's version. A longer fixed prefix makes the search quicker.
+_WITH_EXPONENT: Final = re.compile(re.escape(orjson.dumps(1e16)[1:-1]) + rb"[6-8](?:[,}\]]|\Z)")
 
 
 def may_contain(encoded: bytes) -> bool:
     """Return whether JSON that orjson wrote may contain a float that `to_integers` would replace."""
     return bool(_WITH_ZERO_FRACTION.search(encoded) or _WITH_EXPONENT.search(encoded))
+
+
+def are_same(left: Any, right: Any) -> bool:
+    """Return whether two equal JSON values also have the same types. In Python, 1 equals 1.0 and True."""
+    if left is right or not isinstance(left, dict | list):
+        return type(left) is type(right)
+    return orjson.dumps(left, option=orjson.OPT_SORT_KEYS) == orjson.dumps(right, option=orjson.OPT_SORT_KEYS)
 
 
 def to_integers(value: Any) -> Any:

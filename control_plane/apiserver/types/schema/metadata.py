@@ -12,6 +12,7 @@ import orjson
 
 from argosy.api_types.messages import message_for_kind
 from argosy.api_types.quantities import equal_by_value
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.memo import BoundedCache
 from argosy.host import Host
 from argosy.kinds.kind import Kind
@@ -21,7 +22,6 @@ from argosy.objects.merge_patch import is_json_equal
 from argosy.objects.times import rfc3339
 from argosy.objects.types import FieldPath, JsonObject
 
-_SORTED: Final = orjson.OPT_SORT_KEYS
 MAX_ANNOTATIONS_BYTES: Final = 256 << 10
 FOREGROUND_FINALIZER: Final = "foregroundDeletion"
 ORPHAN_FINALIZER: Final = "orphan"
@@ -314,8 +314,8 @@ def _stays_empty(obj: JsonObject, path: FieldPath) -> bool:
 def _are_equivalent(new: JsonObject, old: JsonObject, kind: Kind) -> bool:
     """Return whether two objects are equal, comparing the quantities of a built-in kind by value."""
     if kind.custom:
-        # In Python, 1 equals 1.0 and True. Upstream counts 1.0 as a change, although it then stores 1.
-        return new == old and orjson.dumps(new, option=_SORTED) == orjson.dumps(old, option=_SORTED)
+        # Upstream counts 1.0 as a change from 1, although it then stores 1.
+        return new == old and whole_floats.are_same(new, old)
     if new == old:
         return True
     message = message_for_kind(kind.api_version, kind.kind)

@@ -17,6 +17,7 @@ import orjson
 from argosy import versions
 from argosy.cel import string_formats
 from argosy.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.schema.go_scalars import INT32_RANGE, INT64_RANGE
 from argosy.control_plane.apiserver.types.schema.structural.structure import (
     RESERVED_FIELDS,
@@ -45,7 +46,6 @@ _BLOCKING: Final = (
     CauseType.TYPE_INVALID,
 )
 _RANGES: Final[dict[tuple[str, Any], tuple[float, float]]] = {
-    ("integer", None): INT64_RANGE,
     ("integer", "int32"): INT32_RANGE,
     ("number", "float"): (-3.4028235e38, 3.4028235e38),
 }
@@ -91,7 +91,7 @@ def should_skip_cel_rules(found: list[FieldError]) -> bool:
 
 
 def _walk(value: Any, node: SchemaNode, path: str, old: Any, found: list[FieldError], root: bool = False) -> None:
-    if (old is not MISSING and type(old) is type(value) and is_json_equal(old, value)) or len(found) >= MAX_ERRORS:
+    if (old is not MISSING and old == value and whole_floats.are_same(old, value)) or len(found) >= MAX_ERRORS:
         return
     checks = node.checks
     if checks is None:
@@ -212,6 +212,8 @@ def _type_check(node: SchemaNode) -> ValueCheck:
 
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         kind = type(value)
+        if kind is int and value > INT64_RANGE[1]:  # Go decodes such a number as a float.
+            kind, value = float, float(value)
         if not wanted or kind in wanted:
             return
         if kind is float and int in wanted and value.is_integer() and abs(value) <= MAX_EXACT_INTEGER:
@@ -224,7 +226,11 @@ def _type_check(node: SchemaNode) -> ValueCheck:
 def _enum(values: list[Any]) -> ValueCheck:
     shown = [value if isinstance(value, str) else orjson.dumps(value).decode() for value in values]
 
+    texts = {each for each in values if isinstance(each, str)}
+
     def check(value: Any, path: str, found: list[FieldError]) -> None:
+        if type(value) is str and value in texts:
+            return
         if value is None or not any(is_json_equal(value, each) for each in values):
             found.append(errors.not_supported(path or NIL_FIELD_PATH, value, shown))
 
@@ -240,7 +246,7 @@ def _number_checks(schema: JsonObject, node: SchemaNode) -> list[ValueCheck]:
     low, high, step = _limit(schema, "minimum"), _limit(schema, "maximum"), _limit(schema, "multipleOf")
     above, below = schema.get("exclusiveMinimum") is True, schema.get("exclusiveMaximum") is True
     name = schema.get("format") if versions.is_enabled("NumericFormatValidation") else None
-    smallest, largest = _RANGES.get((node.type, name)) or _RANGES.get((node.type, None), (-math.inf, math.inf))
+    smallest, largest = _RANGES.get((node.type, name), (-math.inf, math.inf))
     is_integer = node.type == "integer"
     has_fractions = is_integer and any(bound % 1 for bound in (low, high, step) if bound is not None)
     if low is None and high is None and step is None and largest == math.inf:
@@ -251,7 +257,7 @@ def _number_checks(schema: JsonObject, node: SchemaNode) -> list[ValueCheck]:
             return
         if has_fractions or not smallest <= value <= largest:
             subject = "Boundary" if has_fractions else "Checked"
-            kind = f"with format {name}" if (node.type, name) in _RANGES and name else "(default format)"
+            kind = f"with format {name}" if largest < math.inf else "(default format)"
             text = f"{subject} value must be of type {node.type} {kind} in {path}"
             found.append(errors.invalid_value(NIL_FIELD_PATH, "", text))
         like_value = type(value)  # Upstream drops the fraction of a bound to compare an integer with it.
