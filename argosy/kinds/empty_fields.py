@@ -10,6 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from argosy import versions
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value
 from argosy.objects.types import FieldPath, JsonObject
 
@@ -38,8 +39,10 @@ def validate_empty_update(paths: Sequence[FieldPath], new: JsonObject, old: Json
     return [forbidden_field(name, "field is immutable when `immutable` is set")] if old.get("immutable") else []
 
 
-def validate_empty_fields(paths: Sequence[FieldPath]) -> list[FieldError]:
+def validate_empty_fields(kind: str, paths: Sequence[FieldPath]) -> list[FieldError]:
     """Return an error for each forbidden field among those that a request for a built-in kind wrote as empty."""
+    if kind == "StatefulSet" and not versions.is_enabled("StatefulSetTemplateValidation"):
+        return []
     texts = ["".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in path)[1:] for path in paths]
     found = {match[1]: detail for text in texts for pattern, detail in _RULES if (match := pattern.fullmatch(text))}
     return [forbidden_field(field, detail) for field, detail in found.items()]

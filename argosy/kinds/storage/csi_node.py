@@ -60,7 +60,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     mutable = "allocatable" if versions.is_enabled("MutableCSINodeAllocatableCount") else ""
 
     def fixed(driver: JsonObject) -> JsonObject:
-        return {key: value for key, value in driver.items() if key != mutable and value}
+        return {key: value for key, value in driver.items() if key != mutable and value not in (None, [])}
 
     before = {driver.get("name"): driver for driver in meta.spec(old).get("drivers") or ()}
     return [

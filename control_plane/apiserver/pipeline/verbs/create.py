@@ -180,7 +180,7 @@ def _complete(request: ApiRequest, obj: JsonObject) -> list[FieldError]:
     kind.prepare_create(obj)
     failures = metadata.validate(obj, kind)
     if request.empty_fields and not kind.custom:
-        failures += validate_empty_fields(request.empty_fields)
+        failures += validate_empty_fields(kind.kind, request.empty_fields)
     likeness = (
         pod_validation_cache.validation_cache_key(obj)
         if kind is POD and request.size_bytes <= pod_validation_cache.MAX_CACHED_POD_BYTES

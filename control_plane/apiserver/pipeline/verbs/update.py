@@ -264,7 +264,7 @@ def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[Fie
         if not kind.custom:  # A custom kind's rules need the old object, so they all run in validate_update.
             failures += _new_failures(kind, new, old)
             if request.empty_fields and request.subresource in ("", "ephemeralcontainers"):
-                failures += validate_empty_fields(request.empty_fields)
+                failures += validate_empty_fields(kind.kind, request.empty_fields)
                 failures += validate_empty_update(request.empty_fields, new, old)
         if request.subresource not in SELF_VALIDATING_SUBRESOURCES:
             failures += kind.validate_update(new, old)

@@ -7,6 +7,7 @@ kube-openapi `pkg/schemaconv/openapi.go`.
 
 from __future__ import annotations
 
+import dataclasses
 from typing import Final
 
 from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED_FIELDS, SchemaNode
@@ -29,6 +30,7 @@ _SCALARS: Final = {
 
 def build_root_type(node: SchemaNode, metadata: SchemaType) -> SchemaType:
     """Return the root type of a custom resource with this schema. `metadata` is the type of ObjectMeta."""
+    metadata = dataclasses.replace(metadata, null_when_unset=())  # A custom resource's metadata never has nulls.
     built = _map(node, metadata, True, node.preserves_unknown_fields)
     assert built.shape is TypeKind.STRUCT
     return built
@@ -71,7 +73,7 @@ def _map(node: SchemaNode, metadata: SchemaType, resource: bool, preserve_unknow
     untyped = not node.type and not resource
     if fields or rest is None:
         return SchemaType(TypeKind.STRUCT, "struct", fields=fields, element=rest, atomic=node.atomic, untyped=untyped)
-    if rest is DEDUCED_TYPE and not node.atomic:
+    if rest is DEDUCED_TYPE and untyped and not node.atomic:
         return DEDUCED_TYPE
     return SchemaType(TypeKind.MAP, f"map[string]{rest.go_name}", element=rest, atomic=node.atomic, untyped=untyped)
 

@@ -96,6 +96,12 @@ async def test_a_merge_patch_drops_null_fields_of_list_items(api) -> None:
 
 
 @scene("with_api")
+async def test_apply_rejects_a_scalar_for_a_free_form_object_even_in_an_ignored_status(api) -> None:
+    tabs = await install(api)
+    assert "expected map" in (await assert_rejected(tabs.apply(cron_tab() | {"status": 1}), 500)).message
+
+
+@scene("with_api")
 async def test_apply_clears_a_nullable_object_and_defaults_list_keys(api) -> None:
     backup = object_of(bucket={"type": "string"}) | {"nullable": True, "required": ["bucket"]}
     items = object_of(key={"type": "string", "default": "k"})

@@ -103,3 +103,11 @@ async def test_an_event_of_the_core_api_has_no_event_time_in_the_events_api(api)
     await api.client().resource("", "v1", "events").create(event)
     (listed,) = (await api.client().resource("events.k8s.io", "v1", "events").list(namespace="default")).items
     assert (listed["eventTime"], listed["deprecatedLastTimestamp"]) == (None, None)
+
+
+@scene("with_api")
+async def test_in_1_33_an_empty_struct_changes_a_csi_driver_entry(api, *, emulate) -> None:
+    emulate("1.33")
+    driver, nodes = {"name": "a", "nodeID": "a"}, api.client().csinodes
+    created = await nodes.create(make("storage.k8s.io/v1", "CSINode", spec={"drivers": [driver]}))
+    await assert_rejected(nodes.update(created | {"spec": {"drivers": [driver | {"allocatable": {}}]}}), 422)
