@@ -128,7 +128,8 @@ def test_a_fault_ends_after_its_duration_and_cannot_be_changed(run) -> None:
 
 def test_the_kind_is_published_in_openapi(with_rest) -> None:
     async def body(_api, http):
-        _, document = await http.call("GET", "/openapi/v3/apis/chaos.argosy.dev/v1alpha1")
+        uncompressed = {"Accept-Encoding": "identity"}
+        _, document = await http.call("GET", "/openapi/v3/apis/chaos.argosy.dev/v1alpha1", headers=uncompressed)
         trigger = document["components"]["schemas"]["dev.argosy.chaos.v1alpha1.ApiFaultTrigger"]
         assert "counted from 1" in trigger["properties"]["nth"]["description"]
 
