@@ -22,6 +22,10 @@ SHARED_TYPES: Final = {
     "DaemonSet.spec.template.spec Deployment.spec.template.spec Job.spec.template.spec "
     "ReplicaSet.spec.template.spec ReplicationController.spec.template.spec StatefulSet.spec.template.spec",
     "Container": "PodSpec.containers.* PodSpec.initContainers.* PodSpec.ephemeralContainers.*",
+    "Probe": "Container.livenessProbe Container.readinessProbe Container.startupProbe",
+    "VolumeProjection": "PodSpec.volumes.*.projected.sources.*",
+    "VolumeFiles": "PodSpec.volumes.*.configMap PodSpec.volumes.*.downwardAPI PodSpec.volumes.*.secret "
+    "VolumeProjection.configMap VolumeProjection.downwardAPI VolumeProjection.secret",
     "ContainerStatus": "Pod.status.containerStatuses.* Pod.status.initContainerStatuses.* "
     "Pod.status.ephemeralContainerStatuses.*",
     "Device": "ResourceSlice.spec.devices.*",

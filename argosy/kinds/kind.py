@@ -231,8 +231,12 @@ class Kind:
     """The metadata fields that a status update cannot change. As upstream, it can change all other metadata."""
     columns: tuple[Column, ...] = ()
     """The printer columns after Name, which `table_columns` adds. If there are none, the table has Name and Age."""
+    prepare_table: Callable[[list[JsonObject]], list[JsonObject]] | None = None
+    """Returns the objects from which a list's cells are computed, if a row depends on the other objects."""
     fields: Mapping[str, FieldGetter] = field(default_factory=dict)
     """The supported field selectors besides metadata.name and metadata.namespace."""
+    revisions: Mapping[str, Callable[[Kind], Kind]] = field(default_factory=dict)
+    """How the kind differs while a gate or a change of `argosy.versions.table` is on, by its name."""
     has_generation: bool = False
     """Whether metadata.generation is incremented by changes outside metadata and status."""
     empty_changes_generation: bool = False
@@ -277,6 +281,13 @@ class Kind:
     @cached_property
     def api_version(self) -> str:
         return f"{self.group}/{self.version}" if self.group else self.version
+
+    def as_emulated(self) -> Kind:
+        """Return the kind with the `revisions` that apply to this process's version and gates."""
+        kind = self
+        for name, revise in self.revisions.items():
+            kind = revise(kind) if versions.is_enabled(name) else kind
+        return kind
 
     @property
     def table_columns(self) -> tuple[Column, ...]:

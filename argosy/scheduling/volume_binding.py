@@ -14,6 +14,8 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling.node_affinity import selector_matches
 
 REASON_TOO_MANY_VOLUMES = "node(s) exceed max volume count"
+REASON_DRIVER_MISSING = "CSI driver is not installed on the node"
+"""The driver's name precedes it."""
 REASON_NOT_ENOUGH_STORAGE = "node(s) did not have enough free storage"
 
 

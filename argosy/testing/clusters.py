@@ -116,7 +116,7 @@ class Cluster(BaseCluster):
         `stores` is the number of etcd members, and `flags` are further flags for `argosy up`. With `api_only`, nodes
         only simulate containers and state stays in memory. `ip_family` is `ipv4` (the default), `ipv6` or `dual`.
         With several `segments`, nodes are spread over that many subnets and pod traffic between them is tunnelled.
-        `kubernetes_version`, such as `1.34`, selects an earlier version than the default.
+        `kubernetes_version`, such as `1.34`, selects another version than the default.
         `node_disk` and `store_disk`, such as `4Gi`, give each node or etcd member the disk that a power cut needs.
         """
         cluster = cls._with_temp_kubeconfig(name or leftovers.generate_cluster_name(), kubectl, api_only=api_only)

@@ -25,6 +25,7 @@ __all__ = (
     "activate",
     "current",
     "gate_problem",
+    "has_field",
     "is_enabled",
     "is_known_gate",
     "parse_gates",
@@ -43,6 +44,11 @@ def activate(features: FeatureSet) -> None:
 def current() -> FeatureSet:
     """Return this process's version and feature gates."""
     return _current
+
+
+def has_field(name: str) -> bool:
+    """Return whether this process's version has a field of `FIELDS`, which can be later than the field's gate."""
+    return name not in _current.unknown_fields
 
 
 def is_enabled(name: str) -> bool:

@@ -45,6 +45,14 @@ RELEASE_CHANGES: Final = {
 UNRECORDED_VERSION: Final = "1.36"
 """The Kubernetes version of a cluster that records none. It stays when later versions are added."""
 
+FIRST_RELEASES: Final = {"1.37": "0.6.0"}
+"""The first release that has a Kubernetes version. Earlier ones gave its node image the default version."""
+
+
+def has_version(release: str, version: str) -> bool:
+    """Return whether an Argosy release could create clusters of a Kubernetes version that this one supports."""
+    return version not in FIRST_RELEASES or parse_release(release) >= parse_release(FIRST_RELEASES[version])
+
 
 def infer_release(*, has_version_or_gates: bool, written_by: str = "") -> str:
     """Return the release that counts as the creator of a cluster whose settings do not record one.

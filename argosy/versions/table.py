@@ -32,6 +32,14 @@ class Gate(NamedTuple):
 GATES: Final = {
     "APIServerTracing": Gate("on ON ON ON ON"),
     "AggregatedDiscoveryRemoveBetaType": Gate("on on ON ON ON"),
+    "AtomicWriteVolumeUserFields": Gate(
+        "- - - - off",
+        fields="VolumeFiles.items.*.user PodSpec.volumes.*.configMap.defaultUser "
+        "PodSpec.volumes.*.downwardAPI.defaultUser PodSpec.volumes.*.projected.defaultUser "
+        "PodSpec.volumes.*.secret.defaultUser VolumeProjection.clusterTrustBundle.user "
+        "VolumeProjection.podCertificate.user VolumeProjection.serviceAccountToken.user",
+        is_implemented=False,
+    ),
     "AuthorizePodWebsocketUpgradeCreatePermission": Gate("- - on on on"),
     "CRDObservedGenerationTracking": Gate(
         "- - off on on",
@@ -39,6 +47,11 @@ GATES: Final = {
         "CustomResourceDefinition.status.conditions.*.observedGeneration",
     ),
     "CSIServiceAccountTokenSecrets": Gate("- - on ON ON", fields="CSIDriver.spec.serviceAccountTokenInSecrets"),
+    "CSIVolumeHealth": Gate(
+        "off off off off off",
+        fields="CSINode.status.storageHealth PersistentVolumeClaim.status.healthStatus Pod.status.volumeHealth",
+        is_implemented=False,
+    ),
     "ClearingNominatedNodeNameAfterBinding": Gate("- off on on on"),
     "ClusterTrustBundleProjection": Gate(
         "off off off off off", fields="PodSpec.volumes.*.projected.sources.*.clusterTrustBundle", is_implemented=False
@@ -64,6 +77,7 @@ GATES: Final = {
         "DeviceResult.shareID ResourceClaim.status.devices.*.shareID",
         needs="DynamicResourceAllocation",
     ),
+    "DRADerivedAttributes": Gate("- - - - off", fields="DeviceRequest.derivedAttributes", is_implemented=False),
     "DRADeviceBindingConditions": Gate(
         "- off off on on",
         fields="Device.bindingConditions Device.bindingFailureConditions Device.bindsToNode "
@@ -71,11 +85,14 @@ GATES: Final = {
         "ResourceClaim.status.allocation.allocationTimestamp",
         needs="DynamicResourceAllocation DRAResourceClaimDeviceStatus",
     ),
+    "DRADeviceCompatibilityGroups": Gate(
+        "- - - - off", fields="Device.consumesCounters.*.compatibilityGroups", is_implemented=False
+    ),
     "DRADeviceTaints": Gate(
         "off off off on on", fields="Device.taints DeviceRequest.tolerations", needs="DynamicResourceAllocation"
     ),
     "DRAExtendedResource": Gate(
-        "- off off on on",
+        "- off off on ON",
         fields="DeviceClass.spec.extendedResourceName Pod.status.extendedResourceClaimStatus",
         needs="DynamicResourceAllocation",
     ),
@@ -87,7 +104,13 @@ GATES: Final = {
     ),
     "DRANodeAllocatableResources": Gate(
         "- - - off off",
-        fields="Pod.status.nodeAllocatableResourceClaimStatuses Device.nodeAllocatableResourceMappings",
+        fields="Pod.status.nodeAllocatableResourceClaimStatuses Device.nodeAllocatableResourceMappings "
+        "Device.nodeAllocatableResources",
+        is_implemented=False,
+    ),
+    "DRAOptionalNodeOperations": Gate(
+        "- - - - off",
+        fields="DeviceResult.skipNodeOperations ResourceSlice.spec.skipNodeOperations",
         is_implemented=False,
     ),
     "DRAPartitionableDevices": Gate(
@@ -96,10 +119,13 @@ GATES: Final = {
         "ResourceSlice.spec.perDeviceNodeSelection ResourceSlice.spec.sharedCounters",
         needs="DynamicResourceAllocation",
     ),
-    "DRAPrioritizedList": Gate(
-        "off on on on on", fields="DeviceClaim.requests.*.firstAvailable", needs="DynamicResourceAllocation"
+    "DRAPartitionableDevicesType": Gate(
+        "- - - - off", fields="ResourceSlice.spec.partitionTypeAttribute", is_implemented=False
     ),
-    "DRAResourceClaimDeviceStatus": Gate("on on on on on", fields="ResourceClaim.status.devices"),
+    "DRAPrioritizedList": Gate(
+        "off on on on ON", fields="DeviceClaim.requests.*.firstAvailable", needs="DynamicResourceAllocation"
+    ),
+    "DRAResourceClaimDeviceStatus": Gate("on on on on ON", fields="ResourceClaim.status.devices"),
     "DRAResourceClaimGranularStatusAuthorization": Gate("- - - on on", needs="DRAResourceClaimDeviceStatus"),
     "DeploymentReplicaSetTerminatingReplicas": Gate(
         "off off on on on", fields="Deployment.status.terminatingReplicas ReplicaSet.status.terminatingReplicas"
@@ -109,16 +135,27 @@ GATES: Final = {
         fields="Container.resources.claims Pod.status.resourceClaimStatuses PodSpec.resourceClaims",
         resource="resourceclaims.resource.k8s.io",
     ),
+    "EmptyDirVolumeMode": Gate("- - - - off", fields="PodSpec.volumes.*.emptyDir.mode", is_implemented=False),
     "EnvFiles": Gate("- off on on on", fields="Container.env.*.valueFrom.fileKeyRef"),
+    "EvictionRequestAPI": Gate("- - - - off", fields="PodSpec.evictionResponders", is_implemented=False),
     "ExtendWebSocketsToKubelet": Gate("- - - on on", needs="NodeDeclaredFeatures"),
     "ExternalServiceAccountTokenSigner": Gate("off on on ON ON"),
+    "GRPCContainerProbeTLS": Gate("- - - - off", fields="Probe.grpc.mode", is_implemented=False),
     "GenericWorkload": Gate("- - off off off", fields="PodSpec.schedulingGroup", is_implemented=False),
+    "H2CContainerProbe": Gate(
+        "- - - - off",
+        fields="Container.lifecycle.postStart.httpGet.protocol Container.lifecycle.preStop.httpGet.protocol "
+        "Probe.httpGet.protocol",
+        is_implemented=False,
+    ),
     "HPAConfigurableTolerance": Gate(
-        "off off on on on",
+        "off off on on ON",
         fields="HorizontalPodAutoscaler.spec.behavior.scaleDown.tolerance "
         "HorizontalPodAutoscaler.spec.behavior.scaleUp.tolerance",
     ),
-    "HostnameOverride": Gate("- off on on on", fields="PodSpec.hostnameOverride"),
+    "HPAGeneration": Gate("- - - - on"),
+    "HPAScaleToZero": Gate("off off off off on"),
+    "HostnameOverride": Gate("- off on on ON", fields="PodSpec.hostnameOverride"),
     "ImageVolume": Gate("off off on ON ON", fields="PodSpec.volumes.*.image"),
     "ImageVolumeWithDigest": Gate(
         "- - - off off", fields="ContainerStatus.volumeMounts.*.volumeStatus", is_implemented=False
@@ -131,10 +168,14 @@ GATES: Final = {
     "InPlacePodVerticalScaling": Gate(
         "on on ON ON ON", fields="Container.resizePolicy ContainerStatus.allocatedResources ContainerStatus.resources"
     ),
-    "InPlacePodVerticalScalingInitContainers": Gate("- - - on on", needs="NodeDeclaredFeatures"),
+    "InPlacePodVerticalScalingInitContainers": Gate("- - - on ON", needs="NodeDeclaredFeatures"),
+    "InPlacePodVerticalScalingSchedulerPreemption": Gate(
+        "- - - - off", fields="Node.spec.podPreemptionPolicy", is_implemented=False
+    ),
     "JobManagedBy": Gate("on on ON ON ON", fields="Job.spec.managedBy"),
     "KubeletCrashLoopBackOffMax": Gate("off off on on on"),
     "KubeletEnsureSecretPulledImages": Gate("off off on on on"),
+    "KubeletInUserNamespace": Gate("off off off off on", fields="Node.status.nodeInfo.runningInUserNamespace"),
     "KubeletPSI": Gate("off on on ON ON"),
     "KubeletPodResourcesDynamicResources": Gate("off on on ON ON"),
     "KubeletPodResourcesGet": Gate("off on on ON ON"),
@@ -147,7 +188,7 @@ GATES: Final = {
         "- on on on on", needs="MatchLabelKeysInPodTopologySpread"
     ),
     "MaxUnavailableStatefulSet": Gate(
-        "off off off off off", fields="StatefulSet.spec.updateStrategy.rollingUpdate.maxUnavailable"
+        "off off off off on", fields="StatefulSet.spec.updateStrategy.rollingUpdate.maxUnavailable"
     ),
     "MutableCSINodeAllocatableCount": Gate(
         "off off on ON ON",
@@ -159,20 +200,22 @@ GATES: Final = {
     "MutatingAdmissionPolicy": Gate(
         "off off off on on", resource="mutatingadmissionpolicies.admissionregistration.k8s.io"
     ),
-    "NodeDeclaredFeatures": Gate("- - off on on", fields="Node.status.declaredFeatures"),
+    "NodeDeclaredFeatures": Gate("- - off on ON", fields="Node.status.declaredFeatures"),
     "NodeLogQuery": Gate("off off off ON ON"),
+    "PersistentVolumeClaimUnusedSinceTime": Gate("- - - off on"),
     "PodCertificateRequest": Gate(
         "- off off off off", fields="PodSpec.volumes.*.projected.sources.*.podCertificate", is_implemented=False
     ),
     "PodLevelResources": Gate("off on on on on", fields="PodSpec.resources"),
+    "PodLevelResourcesFixDefaulting": Gate("- - - - on"),
     "PodLogsQuerySplitStreams": Gate("off off off off off"),
     "PodObservedGenerationTracking": Gate(
         "off on ON ON ON", fields="Pod.status.conditions.*.observedGeneration Pod.status.observedGeneration"
     ),
     "PodTopologyLabelsAdmission": Gate("off off on on on"),
     "PreferSameTrafficDistribution": Gate("off on ON ON ON", fields="EndpointSlice.endpoints.*.hints.forNodes"),
-    "PreventStaticPodAPIReferences": Gate("- on on on on"),
-    "RelaxedServiceNameValidation": Gate("- off off on on"),
+    "PreventStaticPodAPIReferences": Gate("- on on on ON"),
+    "RelaxedServiceNameValidation": Gate("- off off on ON"),
     "ReloadKubeletClientCAFile": Gate("- - - on on"),
     "ResourceHealthStatus": Gate("off off off on on", fields="ContainerStatus.allocatedResourcesStatus"),
     "ResourceHealthStatusMessage": Gate(
@@ -184,6 +227,7 @@ GATES: Final = {
     "SELinuxChangePolicy": Gate("on on on ON ON", fields="PodSpec.securityContext.seLinuxChangePolicy"),
     "ServiceCIDRStatusFieldWiping": Gate("- - - on on"),
     "SizeBasedListCostEstimate": Gate("- on on on on"),
+    "StorageCapacityScoring": Gate("off off off off on"),
     "StrictIPCIDRValidation": Gate("off off off on on"),
     "TokenRequestServiceAccountUIDValidation": Gate("- on on on on"),
     "UserNamespacesSupport": Gate("on on on ON ON", fields="PodSpec.hostUsers"),
@@ -195,117 +239,129 @@ GATES: Final = {
         "PersistentVolumeClaim.status.modifyVolumeStatus",
         resource="volumeattributesclasses.storage.k8s.io",
     ),
-    "VolumeLimitScaling": Gate(
-        "- - off off off", fields="CSIDriver.spec.preventPodSchedulingIfMissing", is_implemented=False
+    "VolumeBindMountOptions": Gate(
+        "- - - - off", fields="Container.volumeMounts.*.bindMountOptions", is_implemented=False
     ),
+    "VolumeLimitScaling": Gate("- - off off on", fields="CSIDriver.spec.preventPodSchedulingIfMissing"),
     "WatchList": Gate("off on on on on"),
+    "WatchListCompression": Gate("- - - - on"),
+    "WorkloadWithJob": Gate(
+        "- - - off off", fields="CronJob.spec.jobTemplate.spec.scheduling Job.spec.scheduling", is_implemented=False
+    ),
 }
 
 FIXED_GATES: Final = {
-    "- - off off on": "DRADeviceTaintRules",
-    "off off off off on": "ClusterTrustBundle StorageVersionMigrator",
+    "- - - - off": "APIServerWebhookAuthenticationToken CompositePodGroup ConsistentListFromCacheSkipTimeoutFallback "
+    "DRAFractionalCapacityRange DefaultPodSysctls InPlacePodVerticalScalingMemoryBackedVolumes "
+    "InterPodAffinityHostnameFastPath KubeProxyNFTablesLocalhostNodePorts KubeletAllocatedPodsEndpoint "
+    "NodeLifecycleConditions PodGroupPreemptionPolicy SchedulerPreQueueingHints StatefulSetRecreateStrategy",
+    "- - - - on": "EtcdRangeStream ExcludeAdmissionWebhookVirtualResources HPAOptimizedSelectorStore "
+    "HugepageAwareEviction KubeProxyIPVS NFTablesNetlink NodeControllerLeaseCircuitBreaker "
+    "PodLevelResourcesFixKubeletQOSClass StaleControllerConsistencyHPA WebhookRoundTripLoadBalancing",
+    "- - - off OFF": "WorkloadAwarePreemption",
     "- - - off off": "CRIListStreaming ControllerManagerReleaseLeaderElectionLockOnExit DRAResourcePoolStatus "
-    "DRAWorkloadResourceClaims ManifestBasedAdmissionControlConfig NativeHistograms "
-    "PersistentVolumeClaimUnusedSinceTime PodLevelResourceManagers PodsAPI ShardedListAndWatch "
-    "TopologyAwareWorkloadScheduling WorkloadAwarePreemption WorkloadWithJob",
+    "DRAWorkloadResourceClaims PodLevelResourceManagers ShardedListAndWatch TopologyAwareWorkloadScheduling",
+    "- - - off on": "ManifestBasedAdmissionControlConfig NativeHistograms PodsAPI",
+    "- - - on ON": "PLEGOnDemandRelist",
     "- - - on on": "AllowServiceExternalIPs AtomicFIFO ClientsAllowCARotation ClientsAllowTLSCacheGC "
-    "DeclarativeValidationBeta PLEGOnDemandRelist "
-    "StaleControllerConsistencyDaemonSet "
-    "StaleControllerConsistencyJob StaleControllerConsistencyReplicaSet "
-    "StaleControllerConsistencyStatefulSet UnlockWhileProcessingFIFO",
+    "DeclarativeValidationBeta StaleControllerConsistencyDaemonSet StaleControllerConsistencyJob "
+    "StaleControllerConsistencyReplicaSet StaleControllerConsistencyStatefulSet UnlockWhileProcessingFIFO",
+    "- - off off OFF": "GangScheduling",
     "- - off off off": "ChangeContainerStatusOnKubeletRestart CloudControllerManagerWatchBasedRoutesReconciliation "
-    "GangScheduling MutablePVNodeAffinity "
-    "TaintTolerationComparisonOperators UserNamespacesHostNetworkSupport",
+    "MutablePVNodeAffinity TaintTolerationComparisonOperators UserNamespacesHostNetworkSupport",
+    "- - off off on": "DRADeviceTaintRules",
     "- - on on on": "InOrderInformersBatchProcess OpportunisticBatching "
     "StructuredAuthenticationConfigurationJWKSMetrics",
     "- ON ON ON ON": "ProbeHostPodSecurityStandards",
     "- off off off off": "InPlacePodVerticalScalingExclusiveMemory SchedulerAsyncAPICalls",
     "- off on on on": "NominatedNodeNameForExpectation",
     "- on on on on": "DRASchedulerFilterTimeout DetectCacheInconsistency KubeletPodResourcesListUseActivePods "
-    "StatefulSetSemanticRevisionComparison "
-    "StructuredAuthenticationConfigurationEgressSelector",
+    "StatefulSetSemanticRevisionComparison StructuredAuthenticationConfigurationEgressSelector",
     "OFF OFF OFF OFF OFF": "AllowServiceLBStatusOnNonLB WatchFromStorageWithoutResourceVersion",
     "ON ON ON ON ON": "APIPriorityAndFairness AdmissionWebhookMatchConditions AggregatedDiscoveryEndpoint "
-    "AnyVolumeDataSource BtreeWatchCache CPUManager CPUManagerPolicyOptions "
-    "CRDValidationRatcheting CSIMigrationPortworx ComponentSLIs CronJobTimeZone "
-    "CronJobsScheduledAnnotation CustomResourceFieldSelectors "
-    "CustomResourceValidationExpressions DevicePluginCDIDevices DevicePlugins ElasticIndexedJob "
-    "EphemeralContainers GRPCContainerProbe HPAContainerMetrics HonorPVReclaimPolicy "
-    "IPv6DualStack IndexedJob JobBackoffLimitPerIndex JobPodFailurePolicy JobSuccessPolicy "
-    "LoadBalancerIPMode LogarithmicScaleDown MatchLabelKeysInPodAffinity MemoryManager "
-    "MinDomainsInPodTopologySpread MixedProtocolLBService NFTablesProxyMode "
-    "NodeInclusionPolicyInPodTopologySpread PDBUnhealthyPodEvictionPolicy "
-    "PodDisruptionConditions PodHostIPs PodIndexLabel PodSchedulingReadiness PodSecurity "
-    "ReadWriteOncePod RecursiveReadOnlyMounts RetryGenerateName ServerSideApply "
-    "ServerSideFieldValidation ServiceAccountTokenJTI ServiceAccountTokenNodeBinding "
-    "ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo "
-    "ServiceTrafficDistribution SidecarContainers SizeMemoryBackedVolumes "
-    "StatefulSetAutoDeletePVC StatefulSetStartOrdinal StrictCostEnforcementForVAP "
-    "StrictCostEnforcementForWebhooks StructuredAuthorizationConfiguration SuspendJob "
+    "AnyVolumeDataSource BtreeWatchCache CPUManager CPUManagerPolicyOptions CRDValidationRatcheting "
+    "CSIMigrationPortworx ComponentSLIs CronJobTimeZone CronJobsScheduledAnnotation CustomResourceFieldSelectors "
+    "CustomResourceValidationExpressions DevicePluginCDIDevices DevicePlugins ElasticIndexedJob EphemeralContainers "
+    "GRPCContainerProbe HPAContainerMetrics HonorPVReclaimPolicy IPv6DualStack IndexedJob JobBackoffLimitPerIndex "
+    "JobPodFailurePolicy JobSuccessPolicy LoadBalancerIPMode LogarithmicScaleDown MatchLabelKeysInPodAffinity "
+    "MemoryManager MinDomainsInPodTopologySpread MixedProtocolLBService NFTablesProxyMode "
+    "NodeInclusionPolicyInPodTopologySpread PDBUnhealthyPodEvictionPolicy PodDisruptionConditions PodHostIPs "
+    "PodIndexLabel PodSchedulingReadiness PodSecurity ReadWriteOncePod RecursiveReadOnlyMounts RetryGenerateName "
+    "ServerSideApply ServerSideFieldValidation ServiceAccountTokenJTI ServiceAccountTokenNodeBinding "
+    "ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo ServiceTrafficDistribution "
+    "SidecarContainers SizeMemoryBackedVolumes StatefulSetAutoDeletePVC StatefulSetStartOrdinal "
+    "StrictCostEnforcementForVAP StrictCostEnforcementForWebhooks StructuredAuthorizationConfiguration SuspendJob "
     "TTLAfterFinished TopologyAwareHints TopologyManager ValidatingAdmissionPolicy",
     "off OFF OFF OFF OFF": "LegacySidecarContainers",
     "off off OFF OFF OFF": "AllowOverwriteTerminationGracePeriodSeconds UserNamespacesPodSecurityStandards",
     "off off off OFF OFF": "GitRepoVolumeDriver InTreePluginPortworxUnregister SeparateCacheWatchRPC",
     "off off off ON ON": "InPlacePodVerticalScalingAllocatedStatus",
-    "off off off off off": "APIServingWithRoutine AllAlpha AllBeta "
-    "AllowDNSOnlyNodeCSR "
-    "AllowInsecureKubeletCertificateSigningRequests AllowUnsafeMalformedObjectDeletion "
-    "CBORServingAndStorage CPUManagerPolicyAlphaOptions CSIVolumeHealth ClientsAllowCBOR "
-    "ClientsPreferCBOR CloudControllerManagerWebhook "
-    "ConcurrentWatchObjectDecode CoordinatedLeaderElection CrossNamespaceVolumeDataSource "
-    "DeclarativeValidationTakeover EventedPLEG HPAScaleToZero "
-    "InPlacePodVerticalScalingExclusiveCPUs KMSv1 KubeletInUserNamespace "
-    "KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring "
-    "LoggingAlphaOptions MemoryQoS PodAndContainerStatsFromCRI "
-    "QOSReserved ReduceDefaultCrashLoopBackOffDecay RuntimeClassInImageCriApi SELinuxMount "
-    "StorageCapacityScoring StorageVersionAPI "
-    "TopologyManagerPolicyAlphaOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork",
-    "off off off on on": "UnknownVersionInteroperabilityProxy WatchCacheInitializationPostStartHook",
+    "off off off off OFF": "DeclarativeValidationTakeover",
+    "off off off off off": "APIServingWithRoutine AllAlpha AllBeta AllowDNSOnlyNodeCSR "
+    "AllowInsecureKubeletCertificateSigningRequests CBORServingAndStorage CPUManagerPolicyAlphaOptions "
+    "ClientsAllowCBOR ClientsPreferCBOR CloudControllerManagerWebhook CoordinatedLeaderElection "
+    "CrossNamespaceVolumeDataSource EventedPLEG InPlacePodVerticalScalingExclusiveCPUs KMSv1 "
+    "KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring LoggingAlphaOptions "
+    "PodAndContainerStatsFromCRI QOSReserved ReduceDefaultCrashLoopBackOffDecay RuntimeClassInImageCriApi "
+    "StorageVersionAPI TopologyManagerPolicyAlphaOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork",
+    "off off off off on": "AllowUnsafeMalformedObjectDeletion ClusterTrustBundle ConcurrentWatchObjectDecode "
+    "MemoryQoS SELinuxMount StorageVersionMigrator",
+    "off off off on ON": "WatchCacheInitializationPostStartHook",
+    "off off off on on": "UnknownVersionInteroperabilityProxy",
     "off off on on on": "InformerResourceVersion WatchListClient",
     "off on ON ON ON": "DisableAllocatorDualWrite",
     "off on on on on": "ListFromCacheSnapshot WindowsGracefulNodeShutdown",
-    "on ON ON ON ON": "AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
-    "AuthorizeWithSelectors ConsistentListFromCache JobPodReplacementPolicy "
-    "KubeletCgroupDriverFromCRI MultiCIDRServiceAllocator NodeSwap "
-    "OrderedNamespaceDeletion PodLifecycleSleepAction PodLifecycleSleepActionAllowZero "
-    "RecoverVolumeExpansionFailure RelaxedDNSSearchValidation "
-    "RelaxedEnvironmentVariableValidation ResilientWatchCacheInitialization "
+    "on ON ON ON ON": "AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors AuthorizeWithSelectors "
+    "ConsistentListFromCache JobPodReplacementPolicy KubeletCgroupDriverFromCRI MultiCIDRServiceAllocator NodeSwap "
+    "OrderedNamespaceDeletion PodLifecycleSleepAction PodLifecycleSleepActionAllowZero RecoverVolumeExpansionFailure "
+    "RelaxedDNSSearchValidation RelaxedEnvironmentVariableValidation ResilientWatchCacheInitialization "
     "SchedulerQueueingHints SeparateTaintEvictionController StreamingCollectionEncodingToJSON "
-    "StreamingCollectionEncodingToProtobuf StructuredAuthenticationConfiguration WinDSR "
-    "WinOverlay",
+    "StreamingCollectionEncodingToProtobuf StructuredAuthenticationConfiguration WinDSR WinOverlay",
     "on on ON ON ON": "ExecProbeTimeout ImageMaximumGCAge SupplementalGroupsPolicy SystemdWatchdog",
     "on on on ON ON": "DeclarativeValidation DisableNodeKubeProxyVersion InOrderInformers KubeletFineGrainedAuthz "
     "ProcMountType SELinuxMountReadWriteOncePod TopologyManagerPolicyOptions",
+    "on on on on ON": "DisableCPUQuotaWithExclusiveCPUs PodReadyToStartContainersCondition",
     "on on on on on": "APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth "
-    "CPUManagerPolicyBetaOptions ContextualLogging "
-    "DisableCPUQuotaWithExclusiveCPUs GracefulNodeShutdown "
-    "GracefulNodeShutdownBasedOnPodPriority KubeletSeparateDiskGC LoggingBetaOptions "
-    "OpenAPIEnums PodDeletionCost PodReadyToStartContainersCondition PortForwardWebsockets "
+    "CPUManagerPolicyBetaOptions ContextualLogging GracefulNodeShutdown GracefulNodeShutdownBasedOnPodPriority "
+    "KubeletSeparateDiskGC LoggingBetaOptions OpenAPIEnums PodDeletionCost PortForwardWebsockets "
     "ReloadKubeletServerCertificateFile RemoteRequestHeaderUID RotateKubeletServerCertificate "
-    "SchedulerAsyncPreemption SchedulerPopFromBackoffQ ServiceAccountNodeAudienceRestriction "
-    "StorageNamespaceIndex StorageVersionHash TopologyManagerPolicyBetaOptions "
-    "TranslateStreamCloseWebsocketRequests UnauthenticatedHTTP2DOSMitigation",
+    "SchedulerAsyncPreemption SchedulerPopFromBackoffQ ServiceAccountNodeAudienceRestriction StorageNamespaceIndex "
+    "StorageVersionHash TopologyManagerPolicyBetaOptions TranslateStreamCloseWebsocketRequests "
+    "UnauthenticatedHTTP2DOSMitigation",
 }
 """The other gates, by lifetime. No code reads them, so each accepts only its default."""
 
 CHANGES: Final = {
     "AppArmorAnnotationsNotAdded": "1.34",
+    "BindingTargetValidation": "1.37",
+    "CRDTableColumns": "1.37",
+    "CSINodeStatus": "1.37",
     "ContainerRestartPolicyDropping": "1.34",
     "CronJobPodConditionDefaulting": "1.34",
+    "DRAHealthV1": "1.37",
     "DeviceClaimFieldDropping": "1.35",
+    "EffectiveDefaultStorageClass": "1.37",
+    "EvictionForbiddenCauses": "1.37",
     "ExternalIPsDeprecation": "1.36",
     "HPAAPIVersionValidation": "1.34",
+    "ImageVolumeTemplateValidation": "1.37",
     "InitContainerResizePolicyValidation": "1.36",
     "KindUsesKubeadmV1beta4": "1.36",
     "MemoryLimitDecrease": "1.34",
+    "MetricsAPIV1": "1.37",
     "NameFormatValidation": "1.35",
     "NumericFormatValidation": "1.36",
     "OmitEmptySliceDevices": "1.35",
     "OmitUnsetCreationTimestamp": "1.34",
+    "OnDeleteCompletesUpdate": "1.37",
     "PodResizeAdmission": "1.36",
     "PreferCloseDeprecation": "1.35",
-    "RevisedRequiredFields": "1.37",
+    "PreserveDRAStatusFields": "1.37",
+    "ResourceSlicePoolSelector": "1.37",
+    "RevisedSchemaMarkers": "1.37",
+    "SafeTCPSendSysctls": "1.37",
     "StatefulSetTemplateValidation": "1.34",
+    "UnsignedContainerUIDs": "1.37",
 }
 """The behaviors that upstream changed without a gate, each under a name of Argosy's and with its first version."""
 

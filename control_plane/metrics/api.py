@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, overload
 
+from argosy import versions
 from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersion
 from argosy.control_plane.metrics.adapter.custom_metrics import (
     CUSTOM_METRICS_GROUP,
@@ -66,14 +67,14 @@ class MetricsApi:
     def group_versions(self) -> list[GroupVersion]:
         """Return the served group versions for discovery, with each group's preferred version first."""
         adapter = self._adapter
+        resources = (
+            ApiResource("nodes", "NodeMetrics", namespaced=False, columns=(NAME_COLUMN, *_USAGE)),
+            ApiResource("pods", "PodMetrics", columns=(NAME_COLUMN, *_USAGE)),
+        )
         return [
-            GroupVersion(
-                RESOURCE_METRICS_GROUP,
-                "v1beta1",
-                (
-                    ApiResource("nodes", "NodeMetrics", namespaced=False, columns=(NAME_COLUMN, *_USAGE)),
-                    ApiResource("pods", "PodMetrics", columns=(NAME_COLUMN, *_USAGE)),
-                ),
+            *(
+                GroupVersion(RESOURCE_METRICS_GROUP, version, resources)
+                for version in (("v1", "v1beta1") if versions.is_enabled("MetricsAPIV1") else ("v1beta1",))
             ),
             *(
                 GroupVersion(
@@ -93,7 +94,10 @@ class MetricsApi:
             raise errors.status_error(405, "MethodNotAllowed", message)
         labels = _selector(call, "labelSelector")
         if call.group == RESOURCE_METRICS_GROUP:
-            return self._resource_metrics(call, labels)
+            found = self._resource_metrics(call, labels)
+            for obj in (found, *found.get("items", ())):  # The versions have the same schema.
+                obj["apiVersion"] = f"{RESOURCE_METRICS_GROUP}/{call.version}"
+            return found
         if call.group == EXTERNAL_METRICS_GROUP:
             if not call.namespace or call.name:
                 raise _not_found_error()

@@ -18,6 +18,7 @@ PUBLISHED_DIGESTS: Final = {
     "1.34": "7416a61b42b1 745f8ed46d8e 08497ee19eac 02722c2deddd 44e222ee2132",
     "1.35": "452d707d4862 4613778f3cfc 05d7bcdefbda ce977ae6d659 07b2536e30b8",
     "1.36": "3489c7674813 099e049362a1",
+    "1.37": "a1ed56cfb0e7",
 }
 """The beginnings of the digests of kind's images, up to kind 0.33, for the projects that name one without its tag."""
 

@@ -7,6 +7,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
+from argosy import versions
 from argosy.host import Clock
 from argosy.node_agent.dra.checkpoint import ClaimRecord
 from argosy.node_agent.dra.health import HEALTH_UNKNOWN, HealthReport
@@ -19,6 +20,7 @@ from argosy.wire.rpc import Channel, Code, RpcError
 
 CALL_TIMEOUT_S: Final = 45.0
 HEALTH_WATCH_METHOD: Final = "/v1alpha1.DRAResourceHealth/NodeWatchResources"
+HEALTH_SERVICE_V1: Final = "v1.DRAResourceHealth"
 _HEALTH: Final = {health_pb.HEALTHY: "Healthy", health_pb.UNHEALTHY: "Unhealthy"}
 M = TypeVar("M", bound=Message)
 ClaimResult = TypeVar("ClaimResult", pb.NodePrepareResourceResponse, pb.NodeUnprepareResourceResponse)
@@ -54,9 +56,14 @@ class DriverConnection:
         method, request = "NodeUnprepareResources", pb.NodeUnprepareResourcesRequest(claims=_claims(records))
         _check(method, records, (await self._call(method, request, pb.NodeUnprepareResourcesResponse)).claims)
 
-    async def watch_health(self) -> AsyncIterator[list[tuple[DeviceId, HealthReport, int]]]:
-        """Yield batches of health reports, each with its timeout in seconds. Raises RpcError if the stream fails."""
-        async for body in self.channel.stream(HEALTH_WATCH_METHOD, b""):
+    async def watch_health(self, services: Sequence[str]) -> AsyncIterator[list[tuple[DeviceId, HealthReport, int]]]:
+        """Yield batches of health reports, each with its timeout in seconds. Raises RpcError if the stream fails.
+
+        `services` are those that the driver registered. The versions of the health service have the same messages.
+        """
+        is_v1 = HEALTH_SERVICE_V1 in services and versions.is_enabled("DRAHealthV1")
+        method = f"/{HEALTH_SERVICE_V1}/NodeWatchResources" if is_v1 else HEALTH_WATCH_METHOD
+        async for body in self.channel.stream(method, b""):
             try:
                 devices = health_pb.NodeWatchResourcesResponse.FromString(body).devices
             except DecodeError as error:

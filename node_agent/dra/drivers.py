@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
@@ -115,7 +115,7 @@ class DriverRegistry:
         connection = DriverConnection(plugin.name, service, channel, self._clock, self._calls)
         self._connections[plugin.name, plugin.endpoint] = (
             connection,
-            _start(functools.partial(self._watch, connection), plugin.name),
+            _start(functools.partial(self._watch, connection, plugin.versions), plugin.name),
         )
         self._update_slice_cleanup(plugin.name)
         self._on_registered()
@@ -130,7 +130,7 @@ class DriverRegistry:
         await asyncio.gather(watch, return_exceptions=True)
         await connection.channel.close()
 
-    async def _watch(self, connection: DriverConnection) -> None:
+    async def _watch(self, connection: DriverConnection, services: Sequence[str]) -> None:
         """Stream device health from a DRA driver until cancelled, and track whether the driver is reachable.
 
         The stream is reopened whenever it ends. Only the gRPC status UNAVAILABLE marks the driver as unreachable, so
@@ -141,7 +141,7 @@ class DriverRegistry:
                 ASSUME_REACHABLE_AFTER_S, self._set_reachable, connection, True
             )
             try:
-                async for reports in connection.watch_health():
+                async for reports in connection.watch_health(services):
                     for device, report, timeout_s in reports:
                         self._health.record_report(device, report, timeout_s)
             except RpcError as error:

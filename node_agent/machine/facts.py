@@ -81,6 +81,8 @@ class MachineFacts:
             os_image=_pretty_name(_read("/etc/os-release")),
             architecture=architecture(),
             swap_bytes=read_meminfo().get("SwapTotal", 0),
+            # Only the initial user namespace maps every ID. A kernel without user namespaces has no such file.
+            is_in_user_namespace=_read("/proc/self/uid_map").split() not in ([], ["0", "0", "4294967295"]),
         )
 
     def capacity(self) -> Capacity:

@@ -66,6 +66,7 @@ class SystemInfo:
     os_image: str = ""
     architecture: str = "amd64"
     swap_bytes: int = 0
+    is_in_user_namespace: bool = False
 
 
 @dataclass(frozen=True)
@@ -243,6 +244,7 @@ def build_node_status(
             "operatingSystem": "linux",
             "architecture": system.architecture,
             **({"swap": {"capacity": system.swap_bytes}} if system.swap_bytes else {}),
+            **({"runningInUserNamespace": system.is_in_user_namespace} if _reports_user_namespace() else {}),
         },
         "images": [
             {"names": [*image.digests, *image.tags], "sizeBytes": image.size_bytes}
@@ -331,3 +333,9 @@ def pod_cidrs(node: JsonObject) -> list[str]:
     """Return the Node's `spec.podCIDRs`, falling back to `spec.podCIDR`, or an empty list if it has neither."""
     spec = meta.spec(node)
     return [str(cidr) for cidr in spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])]
+
+
+def _reports_user_namespace() -> bool:
+    return versions.is_enabled("KubeletInUserNamespace") and versions.has_field(
+        "NodeSystemInfo.runningInUserNamespace"
+    )

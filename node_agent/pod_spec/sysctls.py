@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 
+from argosy import versions
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -27,6 +28,7 @@ SAFE_SYSCTLS = {
     "net.ipv4.tcp_wmem": "net",
 }
 """The safe sysctls, each with its namespace."""
+_SAFE_TCP_SEND_SYSCTLS = {"net.ipv4.tcp_slow_start_after_idle": "net", "net.ipv4.tcp_notsent_lowat": "net"}
 _NAMESPACED = {"kernel.sem": "ipc", "kernel.shm": "ipc", "kernel.msg": "ipc", "fs.mqueue.": "ipc", "net.": "net"}
 """The namespace of each sysctl name prefix, as in upstream's namespaces.go."""
 _PATTERN = re.compile(r"[a-z0-9](?:[-_a-z0-9]*[a-z0-9])?(?:[./][a-z0-9]+(?:[-_][a-z0-9]+)*)*(?:[._/]?\*)?")
@@ -37,7 +39,7 @@ def build_allowlist(patterns: Iterable[str]) -> dict[str, str]:
 
     Raises ValueError if a pattern is malformed or not namespaced.
     """
-    result = dict(SAFE_SYSCTLS)
+    result = SAFE_SYSCTLS | (_SAFE_TCP_SEND_SYSCTLS if versions.is_enabled("SafeTCPSendSysctls") else {})
     for text in patterns:
         pattern = normalize_name(text)
         if not _PATTERN.fullmatch(pattern):

@@ -273,16 +273,20 @@ def merge_file_options(options: UpOptions, file_settings: FileSettings) -> UpOpt
 def drop_unusable_file_settings(existing: ClusterConfig, options: UpOptions) -> UpOptions:
     """Return the options without the version or gates of a file or image that cannot apply now, and print why.
 
-    Release 0.4.0 ignored those settings, and the command that created a cluster must still start it. A later cluster
-    with its own version or gates keeps them in the options, where they cause an error.
+    Release 0.4.0 ignored those settings, every release ignores the image of a version that it lacks, and the command
+    that created a cluster must still start it. Otherwise a cluster with its own version or gates keeps them in the
+    options, where they cause an error.
     """
     has_defaults = (existing.kubernetes_version, existing.feature_gates) == (releases.UNRECORDED_VERSION, ())
-    if existing.features.enabled["VersionFromFiles"] and not has_defaults:
+    were_obeyed = existing.features.enabled["VersionFromFiles"] and not has_defaults
+    if were_obeyed and releases.has_version(existing.created_by, options.kubernetes_version):
         return options
     try:
         version_flags.apply_to_existing(existing, options.kubernetes_version, None)
     except ValueError as error:
         print(f"Note: {error}")
+    if were_obeyed:
+        return replace(options, kubernetes_version="")
     try:
         version_flags.apply_at_start(existing, "", options.feature_gates)
     except ValueError as error:

@@ -5,6 +5,8 @@ HPAs are stored as autoscaling/v2 and converted for autoscaling/v1. Upstream: pk
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from argosy import versions
 from argosy.kinds import columns, resource_lists
 from argosy.kinds.autoscaling.horizontal_pod_autoscaler_v1 import HPA_V1
@@ -67,8 +69,9 @@ def validate(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
     minimum, maximum = spec.get("minReplicas"), spec.get("maxReplicas", 0)
     errors: list[FieldError] = []
-    if minimum is not None and minimum < 1:
-        errors.append(invalid_value("spec.minReplicas", minimum, "must be greater than or equal to 1"))
+    lowest = 0 if versions.is_enabled("HPAScaleToZero") else 1
+    if minimum is not None and minimum < lowest:
+        errors.append(invalid_value("spec.minReplicas", minimum, f"must be greater than or equal to {lowest}"))
     if maximum == 0:
         errors.append(required("spec.maxReplicas", "must be set and greater than 0"))
     elif maximum < 0:
@@ -337,6 +340,7 @@ HORIZONTAL_POD_AUTOSCALER = Kind(
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
     prepare_update=preserve_status,
+    revisions={"HPAGeneration": lambda kind: replace(kind, has_generation=True)},
     columns=(
         columns.computed_column("Reference", _reference_column, description="The workload that is scaled."),
         columns.computed_column("Targets", _target_column, description="Current and target value of each metric."),

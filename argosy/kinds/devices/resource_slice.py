@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from argosy.kinds import columns
@@ -93,6 +94,12 @@ def _validate_node_selection(spec: JsonObject) -> list[FieldError]:
     return errors
 
 
+def _with_pool_selector(kind: Kind) -> Kind:
+    return replace(
+        kind, fields={**kind.fields, "spec.pool.name": lambda obj: columns.get_str(obj, "spec", "pool", "name")}
+    )
+
+
 RESOURCE_SLICE = Kind(
     group=GROUP,
     version="v1",
@@ -109,6 +116,7 @@ RESOURCE_SLICE = Kind(
         "spec.nodeName": lambda obj: columns.get_str(obj, "spec", "nodeName"),
         "spec.driver": lambda obj: columns.get_str(obj, "spec", "driver"),
     },
+    revisions={"ResourceSlicePoolSelector": _with_pool_selector},
     columns=(
         columns.text_column(
             "Node", "spec", "nodeName", description="The node that has the devices, if they are node-local."

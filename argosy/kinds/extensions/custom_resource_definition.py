@@ -9,6 +9,8 @@ Upstream: apiextensions-apiserver `pkg/apis/apiextensions` (v1/defaults.go, vali
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from argosy.kinds import columns, webhook_client_config
 from argosy.kinds.extensions.crd_validation import validate_names, validate_spec
 from argosy.kinds.kind import DefaultGcPolicy, Kind, status_subresource
@@ -170,6 +172,34 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
     return validate_names(meta.status(new).get("acceptedNames") or {}, "status.acceptedNames")
 
 
+def _versions_column(obj: JsonObject) -> str:
+    served = (version for version in columns.get_list(obj, "spec", "versions") if version.get("served"))
+    return ",".join(sorted(version["name"] + ("(storage)" if version.get("storage") else "") for version in served))
+
+
+def _with_more_columns(kind: Kind) -> Kind:
+    before = (
+        columns.text_column("Scope", "spec", "scope", description="Cluster or Namespaced."),
+        columns.computed_column("Versions", _versions_column, description="The versions that are served."),
+    )
+    wide = (
+        columns.text_column("Group", "spec", "group", description="The API group."),
+        columns.text_column("Kind", "spec", "names", "kind", description="The kind of the custom resources."),
+        columns.computed_column(
+            "ShortNames",
+            lambda obj: ",".join(map(str, columns.get_list(obj, "spec", "names", "shortNames"))),
+            description="The short names.",
+        ),
+        columns.computed_column(
+            "Established",
+            lambda obj: conditions.is_true(obj, ESTABLISHED_CONDITION),
+            kind="boolean",
+            description="Whether the resource is served.",
+        ),
+    )
+    return replace(kind, columns=(*before, *kind.columns, *(replace(column, priority=1) for column in wide)))
+
+
 CUSTOM_RESOURCE_DEFINITION = Kind(
     group=GROUP,
     version="v1",
@@ -193,4 +223,5 @@ CUSTOM_RESOURCE_DEFINITION = Kind(
     has_generation=True,
     unconditional_update=False,
     columns=(columns.created_at_column("When it was created."),),
+    revisions={"CRDTableColumns": _with_more_columns},
 )

@@ -251,5 +251,5 @@ def default(pod: JsonObject) -> None:
     for group in ("initContainers", "containers"):
         for container in spec.get(group) or ():
             _requests_from_limits(container)
-    if versions.is_enabled("PodLevelResources"):
+    if versions.is_enabled("PodLevelResources") and not versions.is_enabled("PodLevelResourcesFixDefaulting"):
         pod_resources.default_requests(spec)

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from argosy import versions
 from argosy.kinds import resource_lists
-from argosy.objects import quantity
+from argosy.objects import meta, quantity
 from argosy.objects.effective_resources import effective_resources
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported
 from argosy.objects.quantity import Quantity
@@ -44,9 +45,48 @@ def default_requests(spec: JsonObject) -> None:
     pod_level = spec.get("resources")
     if isinstance(pod_level, dict) and (pod_level.get("limits") or pod_level.get("requests")):
         _default_huge_pages(spec, pod_level)
-    limits = pod_level.get("limits") if isinstance(pod_level, dict) else None
-    if not isinstance(pod_level, dict) or not limits:
+        if pod_level.get("limits"):
+            _default_requests(spec, pod_level)
+
+
+def default_after_admission(spec: JsonObject) -> None:
+    """Fill in missing pod-level requests and limits in place, once webhooks have added their containers.
+
+    With PodLevelResourcesFixDefaulting, this replaces `default_requests`. A limit is filled in only if every
+    container has one. Upstream: DefaultPodLevelResources in pkg/api/pod.
+    """
+    pod_level = spec.get("resources") or {}
+    is_set = pod_level.get("limits") or pod_level.get("requests")
+    if not (
+        is_set and versions.is_enabled("PodLevelResources") and versions.is_enabled("PodLevelResourcesFixDefaulting")
+    ):
         return
+    _default_huge_pages(spec, pod_level)
+    _default_requests(spec, pod_level)
+    containers = [
+        *(spec.get("containers") or ()),
+        *(spec.get("initContainers") or ()),
+        *(spec.get("ephemeralContainers") or ()),
+    ]
+    own_limits = [(container.get("resources") or {}).get("limits") or {} for container in containers]
+    totals = _container_totals(spec, "limits")
+    for name, request in _amounts(pod_level.get("requests") or {}).items():
+        if _is_supported(name) and name in totals and all(name in limits for limits in own_limits):
+            pod_level["limits"] = {name: str(max(request, totals[name])), **(pod_level.get("limits") or {})}
+
+
+def keep_if_omitted(spec: JsonObject, old_spec: JsonObject) -> None:
+    """Restore the pod-level resources that an update omits, as a client does that does not know the field."""
+    if (
+        spec.get("resources") is None
+        and "resources" in old_spec
+        and versions.is_enabled("PodLevelResourcesFixDefaulting")
+    ):
+        spec["resources"] = meta.copy(old_spec["resources"])
+
+
+def _default_requests(spec: JsonObject, pod_level: JsonObject) -> None:
+    limits = pod_level.get("limits") or {}
     totals = {name: str(amount) for name, amount in _container_totals(spec).items() if name in COMPUTE_RESOURCES}
     supported = {name: limit for name, limit in limits.items() if _is_supported(name)}
     requests = {**supported, **totals, **(pod_level.get("requests") or {})}

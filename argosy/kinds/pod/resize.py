@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from argosy import versions
 from argosy.api_types.quantities import align_quantities
+from argosy.kinds.pod import pod_resources
 from argosy.objects import meta, quantity
 from argosy.objects.effective_resources import has_pod_level_resources
 from argosy.objects.errors import FieldError, duplicate, forbidden_field, invalid_value, not_supported, required
@@ -65,6 +66,8 @@ def apply_resize(sent: JsonObject, old: JsonObject) -> JsonObject:
                     container[field] = meta.copy(requested[field])
                 else:
                     container.pop(field, None)
+    pod_resources.keep_if_omitted(spec, meta.spec(old))
+    pod_resources.default_after_admission(spec)
     return new
 
 

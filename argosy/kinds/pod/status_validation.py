@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from argosy import versions
 from argosy.objects import names
 from argosy.objects.errors import (
     FieldError,
@@ -123,12 +124,16 @@ def validate_container_statuses(status: JsonObject, spec: JsonObject) -> list[Fi
 
 
 def _validate_user(user: JsonObject, path: str) -> list[FieldError]:
-    numbers = [(f"{path}.{field}", user.get(field, 0)) for field in ("uid", "gid")]
+    max_uid = 2**32 - 1 if versions.is_enabled("UnsignedContainerUIDs") else _MAX_ID
+    numbers = [("uid", user.get("uid", 0), max_uid), ("gid", user.get("gid", 0), _MAX_ID)]
     numbers += [
-        (f"{path}.supplementalGroups[{at}]", gid) for at, gid in enumerate(user.get("supplementalGroups") or ())
+        (f"supplementalGroups[{at}]", gid, _MAX_ID) for at, gid in enumerate(user.get("supplementalGroups") or ())
     ]
-    detail = f"must be between 0 and {_MAX_ID}, inclusive"
-    return [invalid_value(where, number, detail) for where, number in numbers if not 0 <= number <= _MAX_ID]
+    return [
+        invalid_value(f"{path}.{field}", number, f"must be between 0 and {most}, inclusive")
+        for field, number, most in numbers
+        if not 0 <= number <= most
+    ]
 
 
 def _validate_resource(

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from argosy import versions
 from argosy.kinds.kind import preserve_status
+from argosy.kinds.pod import pod_resources
 from argosy.kinds.pod.affinity_validation import PREFERRED_TERMS, REQUIRED_TERMS
 from argosy.kinds.pod.annotation_rules import copy_apparmor_to_annotations, copy_apparmor_to_fields
 from argosy.kinds.pod.defaults import DEFAULT_TERMINATION_GRACE_S
@@ -16,8 +17,9 @@ from argosy.objects.types import JsonObject
 
 def prepare_create(pod: JsonObject) -> None:
     """Prepare a new pod: normalize its spec, and set its phase to Pending and its immutable QoS class."""
-    status: JsonObject = {"phase": "Pending", "qosClass": qos_class(pod)}
     spec = pod.get("spec") or {}
+    pod_resources.default_after_admission(spec)
+    status: JsonObject = {"phase": "Pending", "qosClass": qos_class(pod)}
     _fix_negative_grace_period(spec)
     _join_label_keys(spec, meta.labels(pod))
     copy_apparmor_to_fields(pod)
@@ -72,15 +74,21 @@ def _fix_negative_grace_period(spec: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """Keep a pod's old status, and replace a negative termination grace period with 1."""
+    """Keep a pod's old status and omitted pod-level resources, and replace a negative grace period with 1."""
     preserve_status(new, old)
+    pod_resources.keep_if_omitted(meta.spec(new), meta.spec(old))
     _fix_negative_grace_period(new.get("spec") or {})
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
-    """Keep the QoS class and observedGeneration values if a status update omits them, as older clients do."""
+    """Keep the QoS class, observedGeneration values and DRA fields that a status update of an older client omits."""
     status, before = new.setdefault("status", {}), old.get("status") or {}
-    for field in ("qosClass", "observedGeneration"):
+    of_devices = (
+        ("resourceClaimStatuses", "extendedResourceClaimStatus")
+        if versions.is_enabled("PreserveDRAStatusFields")
+        else ()
+    )
+    for field in ("qosClass", "observedGeneration", *of_devices):
         if not status.get(field) and before.get(field):
             status[field] = before[field]
     seen: dict[object, list[object]] = {}

@@ -338,6 +338,12 @@ def validate_spec(spec: JsonObject, path: str, *, is_pod: bool) -> list[FieldErr
         errors.append(required(f"{path}.terminationGracePeriodSeconds"))
     volumes, volume_errors = validate_volumes(spec.get("volumes") or [], f"{path}.volumes")
     errors += volume_errors
+    if is_pod or versions.is_enabled("ImageVolumeTemplateValidation"):
+        errors += [
+            required(f"{path}.volumes[{index}].image.reference")
+            for index, volume in enumerate(spec.get("volumes") or ())
+            if "image" in volume and not (volume["image"] or {}).get("reference")
+        ]
     errors += _validate_main(spec, volumes, f"{path}.containers")
     errors += _validate_init(spec, volumes, f"{path}.initContainers")
     errors += _validate_ephemeral(spec, volumes, f"{path}.ephemeralContainers")
@@ -406,10 +412,6 @@ def validate(pod: JsonObject) -> list[FieldError]:
         for index, container in enumerate(spec.get(group) or ()):
             errors += _validate_image_spaces(container, f"spec.{group}[{index}]")
     errors += _validate_claim_names(pod)
-    for index, volume in enumerate(spec.get("volumes") or ()):
-        # Only pods need the reference: a template may leave it for a webhook to fill in.
-        if "image" in volume and not (volume["image"] or {}).get("reference"):
-            errors.append(required(f"spec.volumes[{index}].image.reference"))
     if not spec.get("serviceAccountName"):
         for index, volume in enumerate(spec.get("volumes") or ()):
             for place, source in enumerate((volume.get("projected") or {}).get("sources") or ()):

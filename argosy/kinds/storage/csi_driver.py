@@ -35,6 +35,10 @@ def default(obj: JsonObject) -> None:
             spec[key] = value
     if not spec.get("volumeLifecycleModes"):
         spec["volumeLifecycleModes"] = ["Persistent"]
+    if versions.is_enabled("VolumeLimitScaling") and versions.has_field(
+        "CSIDriverSpec.preventPodSchedulingIfMissing"
+    ):
+        spec["preventPodSchedulingIfMissing"] = bool(spec.get("preventPodSchedulingIfMissing"))
 
 
 def validate(obj: JsonObject) -> list[FieldError]:

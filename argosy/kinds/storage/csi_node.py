@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from argosy import versions
 from argosy.kinds import columns
-from argosy.kinds.kind import AGE_COLUMN, Kind
+from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
 from argosy.kinds.storage_validation import GROUP, validate_driver_name
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, duplicate, invalid_value, repeated, required
@@ -70,6 +71,17 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     ]
 
 
+def _with_status(kind: Kind) -> Kind:
+    """Return the kind with a status, which stays empty because its only field is behind CSIVolumeHealth."""
+    return replace(
+        kind,
+        subresources=(status_subresource(GROUP, "v1", "CSINode"),),
+        prepare_create=lambda obj: obj.update(status={}),
+        prepare_update=preserve_status,
+        prepare_status_update=lambda new, _old, _now: new.update(status=new.get("status") or {}),
+    )
+
+
 CSI_NODE = Kind(
     group=GROUP,
     version="v1",
@@ -82,6 +94,7 @@ CSI_NODE = Kind(
     validate=validate,
     validate_update=validate_update,
     unconditional_update=False,
+    revisions={"CSINodeStatus": _with_status},
     columns=(
         columns.computed_column(
             "Drivers",

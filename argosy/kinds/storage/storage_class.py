@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from argosy.kinds import columns, warnings
 from argosy.kinds.kind import AGE_COLUMN, NAME_COLUMN, Column, Kind
 from argosy.kinds.pod.affinity_validation import validate_label_key
@@ -75,6 +77,14 @@ def _name(obj: JsonObject) -> str:
     return f"{meta.name(obj)} (default)" if storage.is_default_class(obj) else meta.name(obj)
 
 
+def _with_one_default(classes: list[JsonObject]) -> list[JsonObject]:
+    """Return the classes without their annotations, except for the default that a new PVC would get."""
+    chosen = storage.default_class(classes)
+    return [
+        obj if obj is chosen else {**obj, "metadata": {**meta.metadata(obj), "annotations": {}}} for obj in classes
+    ]
+
+
 def get_warnings(obj: JsonObject) -> list[str]:
     """Return API warnings for deprecated node labels in a StorageClass's allowedTopologies."""
     return [
@@ -100,6 +110,7 @@ STORAGE_CLASS = Kind(
     warnings=get_warnings,
     warn_on_every_update=True,
     validate_update=validate_update,
+    revisions={"EffectiveDefaultStorageClass": lambda kind: replace(kind, prepare_table=_with_one_default)},
     columns=(
         Column(NAME_COLUMN.name, lambda obj, _now: _name(obj), format="name", description=NAME_COLUMN.description),
         columns.text_column("Provisioner", "provisioner", description="The provisioner that creates the volumes."),

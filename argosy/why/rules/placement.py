@@ -110,6 +110,8 @@ def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: 
         )
     if text == volume_binding.REASON_TOO_MANY_VOLUMES:
         return "", ("add a node, or use fewer volumes", snapshot.kubectl_command("", "describe", "csinodes"))
+    if text.endswith(volume_binding.REASON_DRIVER_MISSING):
+        return "", ("run the driver's node plugin on a node", snapshot.kubectl_command("", "describe", "csinodes"))
     if text == volume_binding.REASON_NOT_ENOUGH_STORAGE:
         command = snapshot.kubectl_command("", "describe", "csistoragecapacities", "--all-namespaces")
         return "", ("request less storage in its PVCs, or give the driver more capacity", command)

@@ -152,6 +152,7 @@ class ResourceRegistry:
     def add(self, kind: Kind) -> ServedResource:
         """Serve a kind in all its versions, and return the resource of its storage version."""
         self.generation += 1
+        kind = kind.as_emulated()
         fields: dict[str, FieldGetter] = {
             name: kind.fields[name]
             for name in INDEXED_FIELDS.get((kind.group, kind.plural), ())

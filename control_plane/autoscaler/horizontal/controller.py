@@ -130,7 +130,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         if target is None:
             return
         spec = meta.spec(autoscaler)
-        least, most = int(spec.get("minReplicas") or 1), int(spec["maxReplicas"])
+        least, most = int(spec.get("minReplicas", 1)), int(spec["maxReplicas"])
         behavior = spec.get("behavior")
         current = target.replicas
         history = self._histories[key]
@@ -138,12 +138,12 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         if not history.recommendations:
             history.recommendations.append((now_s, current))
         status.current = current
-        if current == 0:
+        if current == 0 and not status.was_scaled_to_zero:
             message = "scaling is disabled since the replica count of the target is zero"
             status.set_condition("ScalingActive", False, "ScalingDisabled", message)
             status.desired = 0
             return
-        if current > most or current < least:
+        if current > most or 0 < current < least:
             wanted = most if current > most else least
             side = "above Spec.MaxReplicas" if current > most else "below Spec.MinReplicas"
             reason = f"Current number of replicas {side}"
@@ -158,6 +158,10 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
             status.set_condition("AbleToScale", True, verdict.able_reason, verdict.able_message)
             status.set_condition("ScalingLimited", verdict.limited, verdict.limited_reason, verdict.limited_message)
             wanted = verdict.replicas
+            if current == 0 and wanted < least:  # minReplicas was raised, which overrides the rate limits.
+                wanted = least
+            if current == proposal == 0:
+                reason = "Current number of replicas below Spec.MinReplicas"
         status.desired = wanted
         if wanted != current:
             await self._rescale(autoscaler, target, wanted, reason, status, history)
@@ -336,9 +340,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
             status.desired = target.replicas
             return
         history.record_scale_event(target.replicas, wanted, self.host.clock.now())
-        status.scaled = True
-        text = f"the HPA controller was able to update the target scale to {wanted}"
-        status.set_condition("AbleToScale", True, "SucceededRescale", text)
+        status.record_rescale(wanted)
         self.events.event(autoscaler, "Normal", "SuccessfulRescale", f"New size: {wanted}; reason: {reason}")
 
 

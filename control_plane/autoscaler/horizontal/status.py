@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from functools import lru_cache
+from typing import Final
 
+from argosy import versions
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import ReplicaProposal
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+
+SCALED_TO_ZERO: Final = "ScaledToZero"
 
 
 class HpaStatusBuilder:
@@ -17,11 +21,29 @@ class HpaStatusBuilder:
         self._old = meta.status(autoscaler)
         self._now = rfc3339(now_s)
         self._conditions: dict[str, JsonObject] = {item["type"]: item for item in self._old.get("conditions") or ()}
+        if not versions.is_enabled("HPAScaleToZero"):
+            self._conditions.pop(SCALED_TO_ZERO, None)
         self.current = int(self._old.get("currentReplicas") or 0)
         self.desired = int(self._old.get("desiredReplicas") or 0)
         self.metrics: list[JsonObject] | None = None
         """The current metrics, or None to keep the old ones because nothing was measured."""
         self.scaled = False
+        self._generation = meta.generation(autoscaler)
+        self.was_scaled_to_zero = self._conditions.get(SCALED_TO_ZERO, {}).get("status") == "True"
+        """Whether it was the HPA that scaled its target to zero. Otherwise a target without replicas is paused."""
+
+    def record_rescale(self, replicas: int) -> None:
+        """Record that the target has been scaled to `replicas`."""
+        self.scaled = True
+        text = f"the HPA controller was able to update the target scale to {replicas}"
+        self.set_condition("AbleToScale", True, "SucceededRescale", text)
+        if not versions.is_enabled("HPAScaleToZero"):
+            return
+        if replicas == 0:
+            self.set_condition(SCALED_TO_ZERO, True, "ScaledToZero", "the HPA controller scaled the workload to zero")
+        else:
+            text = "the HPA controller did not scale the workload to zero"
+            self.set_condition(SCALED_TO_ZERO, False, "NotScaledToZero", text)
 
     def set_condition(self, type_: str, status: bool, reason: str, message: str) -> None:
         """Add a condition to the HPA's status, replacing any existing one of the same type."""
@@ -42,6 +64,10 @@ class HpaStatusBuilder:
         at = self._now if self.scaled else self._old.get("lastScaleTime")
         if at:
             status["lastScaleTime"] = at
+        if versions.is_enabled("HPAGeneration"):
+            has_target = self._conditions.get("AbleToScale", {}).get("reason") != "FailedGetScale"
+            if observed := self._generation if has_target else self._old.get("observedGeneration"):
+                status["observedGeneration"] = observed
         return status
 
 

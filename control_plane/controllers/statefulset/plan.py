@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 
+from argosy import versions
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.controller_revisions import apply_revision
 from argosy.control_plane.controllers.common.workloads import desired_replicas
@@ -264,7 +265,8 @@ def compute_status(
     }
     wanted = desired_replicas(set_)
     rolling = (meta.spec(set_).get("updateStrategy") or {}).get("type") == "RollingUpdate"
-    if rolling and counts["updatedReplicas"] == counts["readyReplicas"] == counts["replicas"] == wanted:
+    can_complete = rolling or versions.is_enabled("OnDeleteCompletesUpdate")
+    if can_complete and counts["updatedReplicas"] == counts["readyReplicas"] == counts["replicas"] == wanted:
         counts["currentReplicas"], current = counts["updatedReplicas"], update
     result: JsonObject = {
         "observedGeneration": meta.generation(set_),

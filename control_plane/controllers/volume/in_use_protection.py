@@ -9,12 +9,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
 from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, VOLUME_ATTRIBUTES_CLASSES
-from argosy.objects import meta, storage
+from argosy.objects import conditions, meta, storage
 from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 log = logs.get("controllers.volume.in_use_protection")
@@ -40,6 +41,25 @@ def _has_stopped(pod: JsonObject) -> bool:
     go.
     """
     return meta.is_deleting(pod) and meta.metadata(pod).get("deletionGracePeriodSeconds") == 0
+
+
+def _has_terminated(pod: JsonObject) -> bool:
+    """Return whether a pod has finished, or is deleted and runs no container. Upstream: IsPodTerminated."""
+    status = meta.status(pod)
+    groups = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+    states = (container.get("state") or {} for group in groups for container in status.get(group) or ())
+    return status.get("phase") in ("Succeeded", "Failed") or (
+        meta.is_deleting(pod) and all("terminated" in state or "waiting" in state for state in states)
+    )
+
+
+def _refers_to(pod: JsonObject, claim: JsonObject) -> bool:
+    """Return whether a pod counts for a PVC's Unused condition. Unlike in `pod_uses_pvc`, an unscheduled one does."""
+    return not _has_terminated(pod) and any(
+        storage.pod_pvc_name(pod, volume) == meta.name(claim)
+        and (not volume.get("ephemeral") or storage.is_owned_by(claim, pod))
+        for volume in meta.spec(pod).get("volumes") or ()
+    )
 
 
 class _Protection(Controller):
@@ -79,7 +99,10 @@ class _Protection(Controller):
 
 
 class PvcProtectionController(_Protection):
-    """The controller that keeps a finalizer on each PVC, so that it cannot be deleted while a pod uses it."""
+    """The controller that keeps a finalizer on each PVC, so that it cannot be deleted while a pod uses it.
+
+    It also maintains the Unused condition of bound PVCs, whose transition time tells since when no pod has used one.
+    """
 
     name = "persistentvolumeclaim-protection-controller"
     watches = (PERSISTENT_VOLUME_CLAIMS, PODS)
@@ -94,15 +117,43 @@ class PvcProtectionController(_Protection):
         """The UIDs of terminating PVCs that the last pod list showed as unused, so that one list serves many."""
         pods = self.informer(PODS)
         pods.add_index(CLAIM_INDEX, storage.pod_pvc_keys)
-        pods.add_handler(updated=self._pod_updated, deleted=self._pod_gone)
+        self._reports_unused = versions.is_enabled("PersistentVolumeClaimUnusedSinceTime")
+        added = self._enqueue_pvcs if self._reports_unused else None
+        pods.add_handler(added=added, updated=self._pod_updated, deleted=self._enqueue_pvcs)
 
     def _pod_updated(self, _old: JsonObject, new: JsonObject) -> None:
-        if _has_stopped(new):
-            self._pod_gone(new)
+        if _has_stopped(new) or (self._reports_unused and _has_terminated(new)):
+            self._enqueue_pvcs(new)
 
-    def _pod_gone(self, pod: JsonObject) -> None:
+    def _enqueue_pvcs(self, pod: JsonObject) -> None:
         for key in storage.pod_pvc_keys(pod):
             self.queue.add(key)
+
+    async def reconcile(self, key: str) -> float | None:
+        """Add or remove a PVC's finalizer, and update its Unused condition."""
+        await super().reconcile(key)
+        claim = self.informer(PERSISTENT_VOLUME_CLAIMS).get(key)
+        if not self._reports_unused or claim is None or meta.is_deleting(claim):
+            return None
+        if meta.status(claim).get("phase") != "Bound":  # Until then, a write would conflict with the binder's.
+            return None
+        is_unused = not any(_refers_to(pod, claim) for pod in self.informer(PODS).by_index(CLAIM_INDEX, key))
+        if (conditions.get(claim, "Unused") or {}).get("status") != str(is_unused):
+            await self._write_unused(claim, is_unused)
+        return None
+
+    async def _write_unused(self, claim: JsonObject, is_unused: bool) -> None:
+        reason, message = "PodUsingPVC", "A pod is currently referencing this PVC"
+        if is_unused:
+            reason, message = "NoPodsUsingPVC", "No pods are currently referencing this PVC"
+        condition = conditions.new_condition("Unused", is_unused, rfc3339(self.host.clock.now()), reason, message)
+        status = meta.status(claim)
+        listed = conditions.with_condition(status.get("conditions") or (), condition)
+        try:
+            await self.writer(self.resource).update_status({**claim, "status": {**status, "conditions": listed}})
+        except ApiError as error:
+            if error.code != 404:
+                raise
 
     async def _in_use(self, obj: JsonObject) -> bool:
         """Return whether a pod uses the PVC. The cache may be stale, so the API server must confirm a "no"."""

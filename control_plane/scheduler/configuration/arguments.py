@@ -110,7 +110,7 @@ def _spread(findings: ValidationReport, path: FieldPath, arguments: JsonObject) 
 
 def _volumes(findings: ValidationReport, path: FieldPath, arguments: JsonObject) -> None:
     if "shape" in arguments:
-        findings.add_error((*path, "shape"), "scoring by storage capacity is not supported")
+        findings.add_error((*path, "shape"), "a custom shape for scoring by storage capacity is not supported")
 
 
 _RULES: Final[Mapping[str, Callable[[ValidationReport, FieldPath, JsonObject], None]]] = {

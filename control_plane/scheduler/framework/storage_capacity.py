@@ -13,7 +13,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from argosy.client import Client
-from argosy.control_plane.scheduler.framework.columns import RowMask
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.informer import InformerFactory
 from argosy.objects import meta, quantity
@@ -23,8 +23,16 @@ from argosy.objects.types import JsonObject
 @dataclass(frozen=True)
 class _Capacity:
     largest_bytes: int
+    total_bytes: int
     labels: tuple[tuple[str, str], ...]
     expressions: tuple[JsonObject, ...]
+
+    def node_mask(self, snapshot: Snapshot) -> RowMask:
+        masks = [snapshot.labels.match_label(*label) for label in self.labels]
+        found: RowMask = np.all(
+            [snapshot.node_mask, *masks, *map(snapshot.labels.match_expression, self.expressions)], axis=0
+        )
+        return found
 
 
 class StorageCapacity:
@@ -50,7 +58,8 @@ class StorageCapacity:
             self._remove(capacity)
             return
         labels, expressions = topology.get("matchLabels") or {}, topology.get("matchExpressions") or ()
-        room = _Capacity(quantity.parse_value(size), tuple(labels.items()), tuple(expressions))
+        total_bytes = quantity.parse_value(capacity.get("capacity") or size)
+        room = _Capacity(quantity.parse_value(size), total_bytes, tuple(labels.items()), tuple(expressions))
         self._capacities.setdefault(capacity["storageClassName"], {})[meta.key(capacity)] = room
         self._changed()
 
@@ -64,8 +73,7 @@ class StorageCapacity:
         """Return a boolean mask of the nodes where a StorageClass can provision this size, or None if its driver
         reports no capacity.
         """
-        driver = self._drivers.get(storage_class.get("provisioner", ""))
-        if driver is None or not meta.spec(driver).get("storageCapacity"):
+        if not self._is_reported(storage_class):
             return None
         found: RowMask = np.zeros(snapshot.columns.capacity, np.bool_)
         # Local disk drivers publish one object per node. Collect those, so that they cost one vector operation.
@@ -76,10 +84,33 @@ class StorageCapacity:
             if len(room.labels) == 1 and not room.expressions:
                 values[room.labels[0][0]].append(room.labels[0][1])
                 continue
-            masks = [snapshot.labels.match_label(*label) for label in room.labels]
-            found |= np.all(
-                [snapshot.node_mask, *masks, *map(snapshot.labels.match_expression, room.expressions)], axis=0
-            )
+            found |= room.node_mask(snapshot)
         for key, some in values.items():
             found |= snapshot.labels.match_expression({"key": key, "operator": "In", "values": some})
         return found
+
+    def total_bytes(
+        self, storage_class: JsonObject, size_bytes: int, snapshot: Snapshot, rows: RowIndexes
+    ) -> IntArray | None:
+        """Return the largest capacity that can hold this size for each node in `rows`, or None if the StorageClass's
+        driver reports no capacity.
+        """
+        if not self._is_reported(storage_class):
+            return None
+        found = np.zeros(len(rows), np.int64)
+        by_label: dict[str, dict[str, int]] = defaultdict(dict)
+        for room in self._capacities.get(meta.name(storage_class), {}).values():
+            if room.largest_bytes < size_bytes:
+                continue
+            if len(room.labels) == 1 and not room.expressions:
+                key, value = room.labels[0]
+                by_label[key][value] = max(room.total_bytes, by_label[key].get(value, 0))
+            else:
+                found = np.maximum(found, room.node_mask(snapshot)[rows] * room.total_bytes)
+        for key, totals in by_label.items():
+            values = (meta.labels(snapshot.node_at(row)).get(key) for row in rows.tolist())
+            found = np.maximum(found, [0 if value is None else totals.get(value, 0) for value in values])
+        return found
+
+    def _is_reported(self, storage_class: JsonObject) -> bool:
+        return bool(meta.spec(self._drivers.get(storage_class.get("provisioner", "")) or {}).get("storageCapacity"))

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.client import Client
-from argosy.control_plane.scheduler.framework.columns import RowMask
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.storage_capacity import StorageCapacity
@@ -168,6 +168,16 @@ class PvcTracker:
             rows = self._capacity.rows_with_capacity(storage_class, storage.pvc_requested_bytes(claim), snapshot)
             if rows is not None:
                 found[meta.name(claim)] = rows
+        return found
+
+    def capacities(self, claims: PodPvcs, snapshot: Snapshot, rows: RowIndexes) -> dict[str, IntArray]:
+        """Return, by name of each unbound PVC whose CSI driver reports it, the capacity of each node in `rows`."""
+        found = {}
+        for claim in claims.unbound:
+            storage_class = self._classes.get(storage.pvc_class_name(claim)) or {}
+            totals = self._capacity.total_bytes(storage_class, storage.pvc_requested_bytes(claim), snapshot, rows)
+            if totals is not None:
+                found[meta.name(claim)] = totals
         return found
 
     def can_provision_anywhere(self, claims: PodPvcs) -> bool:

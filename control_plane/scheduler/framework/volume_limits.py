@@ -10,6 +10,7 @@ import itertools
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from argosy import versions
 from argosy.client import Client
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
@@ -27,6 +28,10 @@ def _limits(csi_node: JsonObject) -> dict[str, int]:
     drivers = meta.spec(csi_node).get("drivers") or ()
     counts = {driver["name"]: (driver.get("allocatable") or {}).get("count") for driver in drivers}
     return {name: count for name, count in counts.items() if count is not None}
+
+
+def _driver_names(csi_node: JsonObject) -> set[str]:
+    return {driver["name"] for driver in meta.spec(csi_node).get("drivers") or ()}
 
 
 def _node(attachment: JsonObject) -> str:
@@ -47,6 +52,9 @@ class VolumeLimits:
         self._attachments = factory.of(client.volumeattachments)
         self._limits: dict[str, dict[str, int]] = {}
         """The attach limits, by driver and then by node."""
+        self._drivers = factory.of(client.csidrivers)
+        self._installed: dict[str, set[str]] = {}
+        """The nodes whose CSINode lists a driver, by driver."""
         self._versions: dict[str, int] = {}
         """A number for each node that changes whenever its VolumeAttachments do."""
         self._numbers = itertools.count(1)
@@ -75,8 +83,31 @@ class VolumeLimits:
                 del self._limits[driver]
         for driver, count in after.items():
             self._limits.setdefault(driver, {})[meta.name(new)] = count
-        if before and before != after:
+        had, has = _driver_names(old), _driver_names(new)
+        for driver in had - has:
+            self._installed[driver].discard(meta.name(old))
+            if not self._installed[driver]:
+                del self._installed[driver]
+        for driver in has - had:
+            self._installed.setdefault(driver, set()).add(meta.name(new))
+        if (before and before != after) or any(map(self._is_required, has - had)):
             self._changed()
+
+    def _is_required(self, driver: str) -> bool:
+        is_asked = meta.spec(self._drivers.get(driver) or {}).get("preventPodSchedulingIfMissing")
+        return bool(is_asked) and versions.is_enabled("VolumeLimitScaling")
+
+    def rows_by_required_driver(self, info: PodInfo, snapshot: Snapshot) -> dict[str, list[int]]:
+        """Return the snapshot indexes of the nodes that have a driver, for each of the pod's CSI drivers that sets
+        preventPodSchedulingIfMissing.
+        """
+        found = {}
+        if info.pvc_keys and versions.is_enabled("VolumeLimitScaling"):
+            for driver in filter(self._is_required, sorted({driver for driver, _ in self._of_pod(info)})):
+                nodes = self._installed.get(driver, set())
+                copies = (name for name, model in snapshot.template_nodes.items() if model in nodes)
+                found[driver] = [snapshot.rows[name] for name in (*nodes, *copies) if name in snapshot.rows]
+        return found
 
     def rows_over_limit(self, info: PodInfo, snapshot: Snapshot) -> list[int]:
         """Return the snapshot indexes of the nodes whose CSI attach limit the pod's volumes would exceed."""

@@ -148,8 +148,14 @@ def build_adapter_config() -> dict:
 
 @pytest.fixture
 def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    start_prometheus(space, tmp_path_factory.mktemp("prometheus"), CONFIG, RULES)
+    yield
+    space.delete("configmap/metrics-adapter", "-n", "kube-system", "--ignore-not-found")
+
+
+def start_prometheus(space: Cluster, directory: Path, config: str, rules: str) -> None:
     """Run Debian's Prometheus in a pod on node-1, and configure the adapter's rules for it."""
-    archive = tmp_path_factory.mktemp("prometheus") / "image.tar"
+    archive = directory / "image.tar"
     left_out = [part for path in ("/usr/bin/promtool", "/usr/share/*") for part in ("--without", path)]
     space.argosy("image from-packages", IMAGE, "prometheus", "--output", archive, *left_out, timeout_s=300.0)
     space.argosy("image load", str(archive), "--node", "node-1")
@@ -168,7 +174,7 @@ def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
             "apiVersion": "v1",
             "kind": "ConfigMap",
             "metadata": {"name": "prometheus", "namespace": NAMESPACE},
-            "data": {"config.yaml": CONFIG, "rules.yaml": RULES},
+            "data": {"config.yaml": config, "rules.yaml": rules},
         },
         {
             "apiVersion": "v1",
@@ -190,8 +196,6 @@ def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         build_adapter_config(),
     )
     space.wait("pod/prometheus", "condition=Ready", "-n", NAMESPACE)
-    yield
-    space.delete("configmap/metrics-adapter", "-n", "kube-system", "--ignore-not-found")
 
 
 @pytest.mark.usefixtures("prometheus")

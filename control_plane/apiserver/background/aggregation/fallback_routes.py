@@ -11,6 +11,7 @@ from __future__ import annotations
 import base64
 from typing import Final
 
+from argosy import versions
 from argosy.control_plane.apiserver.background.aggregation.api_services import APISERVICE_GROUP, AggregatedApi
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.verbs.built_in_api_service import SERVICE_NAME, SERVICE_NAMESPACE
@@ -33,6 +34,7 @@ def build_fallback_routes(config: Config) -> dict[str, AggregatedApi]:
         return {}
     with open(config.ca, "rb") as file:
         bundle = base64.b64encode(file.read()).decode()
+    apis = (*_APIS, ("metrics.k8s.io", "v1", 100)) if versions.is_enabled("MetricsAPIV1") else _APIS
     return {
         f"{version}.{group}": AggregatedApi(
             name=f"{version}.{group}",
@@ -49,7 +51,7 @@ def build_fallback_routes(config: Config) -> dict[str, AggregatedApi]:
             # A cluster without an adapter has no custom or external metrics, and tools test for that in discovery.
             is_hidden_while_empty=group != "metrics.k8s.io",
         )
-        for group, version, priority in _APIS
+        for group, version, priority in apis
     }
 
 

@@ -195,6 +195,11 @@ class AggregationManager:
             if item.type is not EventType.MODIFIED or old is None or meta.spec(old.obj) != meta.spec(obj):
                 self._parts.documents.mark_stale(meta.name(obj))
                 self._queue.add(meta.name(obj))
+                if (
+                    meta.name(obj) == built_in_api_service.V1BETA1
+                    and built_in_api_service.V1 in self._parts.fallback_routes
+                ):
+                    self._queue.add(built_in_api_service.V1)
             return
         name = meta.name(obj) if obj["kind"] == "Service" else meta.labels(obj).get(SERVICE_NAME_LABEL, "")
         for remote in (*self._parts.services.aggregated_apis.values(), *self._parts.fallback_routes.values()):
@@ -233,7 +238,7 @@ class AggregationManager:
         is the built-in APIService object, if it exists.
         """
         remote = self._parts.fallback_routes.get(name)
-        if remote is None or self._parts.availability.check_service(remote) is not None:
+        if remote is None or self._is_superseded(name) or self._parts.availability.check_service(remote) is not None:
             self._failures.pop(name, None)
             self._discovered.pop(name, None)
             for key in [key for key in self._parts.unavailable_counts if key[0] == name]:
@@ -248,9 +253,14 @@ class AggregationManager:
         again_s = await self._refresh_documents(remote, result)
         if shown is not None:
             await self._write_condition(shown, result)
-        elif name == built_in_api_service.NAME:
+        elif name in built_in_api_service.NAMES:
             await loopback.create_missing(self._pipeline, [build_api_service(remote)])
         return again_s
+
+    def _is_superseded(self, name: str) -> bool:
+        """Return whether this is the built-in metrics.k8s.io/v1, which clients would prefer to a user's v1beta1."""
+        beta = self._served.cache.get(built_in_api_service.V1BETA1)
+        return name == built_in_api_service.V1 and beta is not None and not built_in_api_service.is_built_in(beta.obj)
 
     async def _refresh_documents(self, remote: AggregatedApi, result: AvailabilityResult) -> float:
         """Refresh an aggregated server's discovery and OpenAPI documents, and return the seconds until its next

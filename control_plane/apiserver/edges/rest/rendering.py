@@ -270,7 +270,10 @@ def _table(
 def _rows(
     http: web.BaseRequest, request: ApiRequest, result: ListResult, version: str, clock: Clock
 ) -> Iterator[JsonObject]:
-    pairs = zip((entry.obj for entry in result.entries), result.iter_objects(), strict=True)
+    stored: Iterable[JsonObject] = (entry.obj for entry in result.entries)
+    if prepare := request.resource.kind.prepare_table:
+        stored = prepare(list(stored))
+    pairs = zip(stored, result.iter_objects(), strict=True)
     return tables.build_rows(request.resource.kind, pairs, clock.now(), http.query.get("includeObject", ""), version)
 
 

@@ -6,14 +6,15 @@ The events of a batch are joined into as few writes as possible. The watch ends 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
 import orjson
 from aiohttp import web
 
+from argosy import versions
 from argosy.control_plane.apiserver.edges.rest import protobuf, responses, tables
-from argosy.control_plane.apiserver.edges.rest.backpressure import BodyChunker
+from argosy.control_plane.apiserver.edges.rest.backpressure import MAX_CHUNK_BYTES, BodyChunker, gzip_compress
 from argosy.control_plane.apiserver.edges.rest.negotiate import ResponseForm, ResponseFormat
 from argosy.control_plane.apiserver.edges.streaming.request_state import (
     audit_and_flow_headers,
@@ -44,6 +45,11 @@ async def stream_watch(
     response = web.StreamResponse(headers=headers)
     responses.add_warnings(response.headers, request.warnings)
     response.enable_chunked_encoding()
+    is_compressed = (
+        request.options.send_initial_events
+        and versions.is_enabled("WatchListCompression")
+        and responses.negotiate_gzip(http, response.headers)
+    )
     encoder = _Encoder(http, request, response_format, clock)
     async with contextlib.aclosing(result.batches) as batches:  # type: ignore[type-var]
         writer = await response.prepare(http)
@@ -58,6 +64,8 @@ async def stream_watch(
                 else:
                     lines = map(encoder.line, batch)
                 lines = map(count_event, lines)
+                if is_compressed:
+                    lines = _gzip_members(lines)
                 if len(batch) == 1 or writer is None:
                     # Joining a single line does not copy it, so all watchers of a change share the same bytes.
                     await response.write(b"".join(lines))
@@ -65,6 +73,14 @@ async def stream_watch(
                     await BodyChunker(lines).send_all(writer)
             await response.write_eof()
     return response
+
+
+def _gzip_members(lines: Iterable[bytes]) -> Iterator[bytes]:
+    """Compress events as complete gzip members, as upstream does, so that an idle watch holds no compressor."""
+    chunker = BodyChunker(lines)
+    while not chunker.is_exhausted:
+        if chunk := chunker.next_chunk(MAX_CHUNK_BYTES):
+            yield gzip_compress(chunk)
 
 
 async def _frames(request: ApiRequest, batch: Sequence[WatchItem], partial: str) -> list[bytes]:

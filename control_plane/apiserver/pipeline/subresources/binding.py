@@ -14,7 +14,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.update import check_precondit
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import conditions, errors, meta
+from argosy.objects import conditions, errors, meta, names
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
@@ -33,6 +33,9 @@ async def bind_pod(context: HandlerContext, request: ApiRequest) -> ObjectResult
         raise errors.invalid("", "Binding", name, [failure])
     if not target.get("name"):
         raise errors.invalid("", "Binding", name, [errors.required("target.name")])
+    if versions.is_enabled("BindingTargetValidation") and (problems := names.check_dns_subdomain(target["name"])):
+        failures = [errors.invalid_value("target.name", target["name"], text) for text in problems]
+        raise errors.invalid("", "Binding", name, failures)
     await context.admission.admit(AdmissionAttributes(AdmissionOperation.CREATE, request, binding, None))
     await guaranteed_update(context, request, lambda old: _bind(context, request, binding, old))
     status = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}

@@ -10,6 +10,7 @@ from typing import Final
 
 import orjson
 
+from argosy import versions
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
@@ -139,8 +140,7 @@ async def _decrement_pdb(
         allowed = int(status.get("disruptionsAllowed") or 0)
         disrupted = dict(status.get("disruptedPods") or {})
         if allowed < 0 or len(disrupted) > MAX_DISRUPTED_PODS:
-            detail = "pdb disruptions allowed is negative" if allowed < 0 else "DisruptedPods map too big"
-            raise errors.forbidden("policy", "poddisruptionbudgets", name, detail)
+            raise _forbidden(name, is_negative=allowed < 0)
         if allowed == 0:
             raise _too_many(_describe_blocked_eviction(old.obj), 0)
         disrupted[meta.name(pod)] = rfc3339(context.host.clock.now())
@@ -163,6 +163,19 @@ def _describe_blocked_eviction(pdb: JsonObject) -> str:
     if healthy <= needed:
         return f"{subject} needs {needed} healthy pods and has {healthy} currently"
     return f"{refusal} ({condition.get('reason')}): {condition_message}" if condition_message else refusal
+
+
+def _forbidden(name: str, *, is_negative: bool) -> errors.ApiError:
+    """Return the error for a PDB that allows a negative number of disruptions or has too many disrupted pods."""
+    detail = cause = "pdb disruptions allowed is negative"
+    if not is_negative:
+        detail = "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
+        cause = "too many pending evictions not confirmed by PDB controller"
+    status = errors.forbidden("policy", "poddisruptionbudget", name, detail).status
+    if versions.is_enabled("EvictionForbiddenCauses"):
+        message = f"The disruption budget {name} does not allow evicting pods currently: {cause}"
+        status["details"]["causes"] = [{"reason": "DisruptionBudget", "message": message}]
+    return errors.ApiError(status)
 
 
 def _too_many(detail: str, retry_after_s: int) -> errors.ApiError:

@@ -62,6 +62,7 @@ class TokenRequestHandler:
             raise errors.conflict("authentication.k8s.io", "TokenRequest", name, detail)
         _restrict_nodes(context, request, sent)
         spec = dict(sent.get("spec") or {})
+        _reject_attestations(spec)
         expiration_s = spec.get("expirationSeconds")
         expiration_s = DEFAULT_EXPIRATION_S if expiration_s is None else int(expiration_s)
         if not MIN_EXPIRATION_S <= expiration_s <= MAX_EXPIRATION_S:
@@ -137,6 +138,13 @@ class TokenRequestHandler:
         node = str(meta.spec(entry.obj).get("nodeName", "")) if kind == "Pod" else ""
         node_entry = context.resources.require("", "nodes").cache.get(node) if node else None
         return BoundObject(kind, name, uid, node, meta.uid(node_entry.obj) if node_entry else "")
+
+
+def _reject_attestations(spec: JsonObject) -> None:
+    if spec.get("attestations"):
+        detail = "Argosy does not implement the feature APIServerWebhookAuthenticationToken"
+        failure = errors.forbidden_field("spec.attestations", detail)
+        raise errors.invalid("authentication.k8s.io", "TokenRequest", "", [failure])
 
 
 def _is_token_secret(context: HandlerContext, request: ApiRequest, bound: BoundObject) -> bool:

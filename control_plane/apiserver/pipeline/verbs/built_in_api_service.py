@@ -17,17 +17,19 @@ from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResul
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-NAME: Final = "v1beta1.metrics.k8s.io"
+V1: Final = "v1.metrics.k8s.io"
+V1BETA1: Final = "v1beta1.metrics.k8s.io"
+NAMES: Final = (V1, V1BETA1)
 SERVICE_NAMESPACE: Final = "kube-system"
 SERVICE_NAME: Final = "argosy-metrics"
 """The Service that `argosy up` creates for the built-in metrics server."""
 
 
 def is_built_in(api_service: JsonObject) -> bool:
-    """Return whether this is the metrics APIService and it still names the built-in metrics server."""
+    """Return whether this is a metrics APIService that still names the built-in metrics server."""
     service = meta.spec(api_service).get("service") or {}
-    found = (meta.name(api_service), service.get("namespace"), service.get("name"))
-    return found == (NAME, SERVICE_NAMESPACE, SERVICE_NAME)
+    found = (service.get("namespace"), service.get("name"))
+    return meta.name(api_service) in NAMES and found == (SERVICE_NAMESPACE, SERVICE_NAME)
 
 
 async def make_way(context: HandlerContext, request: ApiRequest) -> ObjectResult | None:
@@ -35,30 +37,33 @@ async def make_way(context: HandlerContext, request: ApiRequest) -> ObjectResult
 
     Raises ApiError 404 for Helm's read, and others if a create is rejected.
     """
-    if request.subresource or not (request.name == NAME or request.verb == "create"):
+    if request.subresource or not (request.name in NAMES or request.verb == "create"):
         return None
     await context.feeder.wait_until_consistent()
-    entry = request.resource.cache.get(NAME)
-    if entry is None or not is_built_in(entry.obj):
+    entries = filter(None, map(request.resource.cache.get, NAMES))
+    built_in = [meta.name(entry.obj) for entry in entries if is_built_in(entry.obj)]
+    if request.verb == "create":
+        return await _replace(context, request, built_in) if built_in else None
+    if request.name not in built_in:
         return None
     if request.verb == "get" and "helm" in request.user_agent.lower():
-        raise not_found_error(request.resource, NAME)
+        raise not_found_error(request.resource, request.name)
     if request.patch_type is PatchType.APPLY:
         request.write_options = request.write_options._replace(force=True)
-    return await _replace(context, request) if request.verb == "create" else None
+    return None
 
 
-async def _replace(context: HandlerContext, request: ApiRequest) -> ObjectResult | None:
-    """Serve a create of the metrics APIService as an update of the built-in one. Return None for other names."""
+async def _replace(context: HandlerContext, request: ApiRequest, built_in: list[str]) -> ObjectResult | None:
+    """Serve a create of an APIService that `built_in` names as an update. Return None for other names."""
     served = request.resource
     new = await body.decode_request_body(request, context.schemas, body.expected_kind(served))
-    if meta.name(new) != NAME:
+    if (name := meta.name(new)) not in built_in:
         return None
 
     async def replace(old: CacheEntry) -> JsonObject:
         if not is_built_in(old.obj):
-            raise errors.already_exists(served.group, served.plural, NAME)
+            raise errors.already_exists(served.group, served.plural, name)
         return await admit_and_validate_update(context, request, meta.copy(new), old)
 
-    request.name = NAME
+    request.name = name
     return await build_object_result(served, await guaranteed_update(context, request, replace), 201)

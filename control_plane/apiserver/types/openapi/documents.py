@@ -7,8 +7,8 @@ hash covers its inputs instead: the version of the definitions, the kinds, and t
 from __future__ import annotations
 
 import hashlib
-import os
 from collections.abc import Sequence
+from pathlib import Path
 
 import orjson
 
@@ -140,9 +140,7 @@ class OpenApiDocuments:
             )
         # The definitions depend on the schema package and the API type tables, so hash their sources too.
         for source in (__file__, catalog_module.__file__, tables.__file__):
-            directory = os.path.dirname(source)
-            for name in sorted(os.listdir(directory)):
-                if name.endswith(".py"):
-                    with open(os.path.join(directory, name), "rb") as file:
-                        digest.update(file.read())
+            pattern = "**/*.py" if source == tables.__file__ else "*.py"
+            for file in sorted(Path(source).parent.glob(pattern)):
+                digest.update(file.read_bytes())
         return digest.digest()

@@ -28,7 +28,7 @@ DeploymentCondition.type ReplicaSetCondition.status ReplicaSetCondition.type Sta
 StatefulSetCondition.type DeviceClass.spec ResourceClaim.spec ResourceClaimTemplate.spec
 ResourceClaimTemplateSpec.spec
 """
-"""With `NOW_REQUIRED`, the fields whose `required` flag the change RevisedRequiredFields reverses."""
+"""With `NOW_REQUIRED`, the fields whose `required` flag the change RevisedSchemaMarkers reverses."""
 
 ROWS: Final = {
     "authentication_v1": """

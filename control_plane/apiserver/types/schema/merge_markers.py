@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from argosy import versions
 from argosy.objects.types import JsonObject
 
 _LIST_TYPE: Final = "x-kubernetes-list-type"
@@ -155,6 +156,10 @@ _TYPE_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
     ),
     "networking": (("ServiceBackendPort", _ATOMIC),),
     "rbac": (("RoleRef Subject", _ATOMIC),),
+    "scheduling_v1alpha3": (
+        ("WorkloadPodGroupDisruptionMode", _union("", "all", "single")),
+        ("WorkloadPodGroupSchedulingPolicy", _union("", "basic", "gang")),
+    ),
 }
 
 
@@ -168,11 +173,15 @@ FIELD_MARKERS: Final = dict(_flatten(_FIELD_ROWS))
 """The `x-kubernetes-*` merge extensions of fields, keyed by `table.Type.field`."""
 TYPE_MARKERS: Final = dict(_flatten(_TYPE_ROWS))
 """The `x-kubernetes-*` merge extensions of types, keyed by `table.Type`."""
+_REVISED_MARKERS: Final = {"core.PodStatus.nodeAllocatableResourceClaimStatuses": _merged("resourceClaimName")}
 
 
 def markers_for_field(owner: str, name: str, *, is_list: bool) -> JsonObject:
     """Return the OpenAPI extensions of a field of the type `owner`. The result is shared and must not be changed."""
-    markers = FIELD_MARKERS.get(f"{owner}.{name}")
+    key = f"{owner}.{name}"
+    if key in _REVISED_MARKERS and versions.is_enabled("RevisedSchemaMarkers"):
+        return _REVISED_MARKERS[key]
+    markers = FIELD_MARKERS.get(key)
     if markers is not None:
         return markers
     if not is_list:

@@ -34,7 +34,7 @@ class VersionedModels:
     def __init__(self, *, descriptions: bool) -> None:
         self.installed = ModelReader(descriptions=descriptions)
         self._features = versions.current()
-        self._revised = _REVISED if versions.is_enabled("RevisedRequiredFields") else {}
+        self._revised = _REVISED if versions.is_enabled("RevisedSchemaMarkers") else {}
 
     def has_module(self, module: str) -> bool:
         """Return whether the version has an API version's module."""

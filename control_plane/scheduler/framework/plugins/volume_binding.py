@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
-from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
+from argosy import versions
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.plugins.node_affinity import selector_mask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_claims import PodPvcs, PvcTracker
-from argosy.objects import meta
+from argosy.control_plane.scheduler.framework.volume_writes import VolumeBindingPlan
+from argosy.objects import meta, storage
 from argosy.scheduling.volume_binding import REASON_NOT_ENOUGH_STORAGE, NodeTopology
 
 REASON_NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity"
@@ -37,15 +41,51 @@ def _none(snapshot: Snapshot) -> RowMask:
     return np.zeros(snapshot.columns.capacity, np.bool_)
 
 
+def _score_plan(plan: VolumeBindingPlan, capacity_by_pvc: dict[str, int]) -> int:
+    """Return the percentage of storage that a plan leaves free, averaged over its StorageClasses.
+
+    As in upstream, the PVCs to provision count only if no PVC gets an existing PV.
+    """
+    requested: Counter[str] = Counter()
+    capacity: Counter[str] = Counter()
+    for claim, volume in plan.static_bindings:
+        requested[storage.pvc_class_name(claim)] += storage.pvc_requested_bytes(claim)
+        capacity[storage.pvc_class_name(claim)] += storage.pv_capacity_bytes(volume)
+    for claim in () if plan.static_bindings else plan.pvcs_to_provision:
+        if meta.name(claim) in capacity_by_pvc:
+            requested[storage.pvc_class_name(claim)] += storage.pvc_requested_bytes(claim)
+            capacity[storage.pvc_class_name(claim)] = capacity_by_pvc[meta.name(claim)]
+    free = [max(0, MAX_SCORE - size * MAX_SCORE // max(capacity[name], 1)) for name, size in requested.items()]
+    return int(sum(free) / len(free) + 0.5) if free else 0
+
+
 class VolumeBinding:
     """The scheduler plugin that accepts only nodes on which all of the pod's PVCs can be used, bound or
     provisioned.
     """
 
     name = "VolumeBinding"
+    weight = 1
 
     def __init__(self, claims: PvcTracker) -> None:
         self._claims = claims
+
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Prefer the nodes where the pod's unbound PVCs would use the smallest share of the storage."""
+        if not (info.pvc_keys and versions.is_enabled("StorageCapacityScoring")):
+            return None
+        found = self._claims.classify_pvcs(info)
+        if found is None or not found.unbound:
+            return None
+        capacities = self._claims.capacities(found, snapshot, rows)
+        shared = VolumeBindingPlan([], found.unbound) if self._claims.can_provision_anywhere(found) else None
+        if shared and not capacities:
+            return None
+        scores = np.zeros(len(rows), np.int64)
+        for at, row in enumerate(rows.tolist()):
+            if plan := shared or self._claims.plan_bindings(found, node_topology(snapshot, row), info.uid):
+                scores[at] = _score_plan(plan, {name: int(totals[at]) for name, totals in capacities.items()})
+        return scores
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
         """Return a boolean mask of the nodes that can reach the pod's bound PVs and satisfy its unbound PVCs, or None

@@ -54,3 +54,8 @@ def test_disabling_a_gate_disables_those_that_need_it() -> None:
 def test_switch_without_effect_is_rejected_by_name(version: str, setting: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         FeatureSet(version, [setting])
+
+
+def test_a_field_exists_from_its_first_version_until_it_is_removed() -> None:
+    field = "Device.nodeAllocatableResourceMappings"
+    assert [version for version in VERSIONS if field not in FeatureSet(version).unknown_fields] == ["1.36"]

@@ -8,23 +8,30 @@ from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, r
 from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.gated_fields import expand_paths
 from argosy.versions.releases import RELEASE_CHANGES
-from argosy.versions.table import CHANGES, FIELDS, GATES, REMOVED_FIELDS, RESOURCES
+from argosy.versions.table import CHANGES, DEFAULT_VERSION, FIELDS, GATES, REMOVED_FIELDS, RESOURCES, VERSIONS
 from tests.unit.control_plane.apiserver.types.schema.all_versions import definitions_of_all_versions
 
 ROOT = Path(__file__).parents[4]
+GATED_PATHS = list(expand_paths(" ".join(gate.fields for gate in GATES.values())))
+
+
+def field_at(definitions: dict[str, dict], path: tuple[str, ...]) -> str:
+    """Return the TYPE.FIELD at the end of a gate's path, and fail if the path does not exist."""
+    kind, *steps = path
+    owner = max(name for name in definitions if name.endswith(f".{kind}") and GVK_EXTENSION in definitions[name])
+    schema = definitions[owner]
+    for step in steps:
+        if "$ref" in schema:
+            schema = definitions[owner := ref_name(schema["$ref"])]
+        element = schema.get("items") or schema.get("additionalProperties")
+        schema = element if step == "*" else schema.get("properties", {}).get(step)
+        assert schema, path
+    return f"{owner.rpartition('.')[2]}.{steps[-1]}"
 
 
 def test_every_field_and_resource_exists() -> None:
     definitions = definitions_of_all_versions()
-    kinds = {name.rpartition(".")[2]: name for name, schema in definitions.items() if GVK_EXTENSION in schema}
-    kinds["HorizontalPodAutoscaler"] = "io.k8s.api.autoscaling.v2.HorizontalPodAutoscaler"
-    for kind, *steps in expand_paths(" ".join(gate.fields for gate in GATES.values())):
-        schema = definitions[kinds[kind]]
-        for step in steps:
-            schema = definitions[ref_name(schema["$ref"])] if "$ref" in schema else schema
-            element = schema.get("items") or schema.get("additionalProperties")
-            schema = element if step == "*" else schema.get("properties", {}).get(step)
-            assert schema, (kind, steps)
+    assert all(field_at(definitions, path) for path in GATED_PATHS)
     assert {*FIELDS, *REMOVED_FIELDS} <= {
         f"{name.rpartition('.')[2]}.{field}"
         for name, definition in definitions.items()
@@ -42,3 +49,20 @@ def test_code_reads_every_entry_without_fields_and_no_other_name() -> None:
     assert set(re.findall(r'versions\.is_enabled\(\s*"(\w+)"', source)) <= {*GATES, *CHANGES, *RELEASE_CHANGES}
     without_fields = [*CHANGES, *(name for name, gate in GATES.items() if not gate.fields)]
     assert [name for name in without_fields if f'"{name}"' not in source] == []
+
+
+def test_every_added_field_has_a_first_version_and_is_dropped_or_implemented() -> None:
+    subjects = [row.partition(":")[0].rstrip("!") for rows in added_types.ROWS.values() for row in rows.splitlines()]
+    added = {subject for subject in subjects if subject.partition(".")[0] not in subjects}
+    assert added == {
+        name for name, first in FIELDS.items() if first in VERSIONS[VERSIONS.index(DEFAULT_VERSION) + 1 :]
+    }
+    definitions = definitions_of_all_versions()
+    dropped = {field_at(definitions, path) for path in GATED_PATHS}
+    assert added - dropped == {
+        "CSINode.status",
+        "HorizontalPodAutoscalerCondition.observedGeneration",
+        "NodeAllocatableResourceClaimStatus.mapping",  # The list that holds this type is dropped.
+        "NodeAllocatableResourceClaimStatus.overhead",
+        "TokenRequestSpec.attestations",  # It is rejected.
+    }

@@ -28,15 +28,15 @@ from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 class Driver:
     """A fake DRA driver that gives every claim the devices `r0` and `r1`, for the requests of those names."""
 
-    def __init__(self, name: str, endpoint: str, version: str) -> None:
-        self.plugin = PluginInfo("DRAPlugin", name, endpoint, (f"{version}.DRAPlugin",))
+    def __init__(self, name: str, endpoint: str, version: str, health: str = "v1alpha1") -> None:
+        self.plugin = PluginInfo("DRAPlugin", name, endpoint, (f"{version}.DRAPlugin", f"{health}.DRAResourceHealth"))
         self.calls: list[str] = []
         self.error, self.takes_s = "", 0.0
         self.reports: asyncio.Queue[health_pb.DeviceHealth] = asyncio.Queue()
         service = f"/k8s.io.kubelet.pkg.apis.dra.{version}.DRAPlugin/"
         self.methods = Methods(
             {service + "NodePrepareResources": self._prepare, service + "NodeUnprepareResources": self._unprepare},
-            {"/v1alpha1.DRAResourceHealth/NodeWatchResources": self._watch} if version == "v1" else {},
+            {f"/{health}.DRAResourceHealth/NodeWatchResources": self._watch} if version == "v1" else {},
         )
 
     async def _prepare(self, body: bytes, _call: Call) -> bytes:
@@ -93,8 +93,8 @@ class Node:
         world._task = asyncio.get_running_loop().create_task(world.agent.run())
         self.claims = world.agent.context.claims
 
-    async def driver(self, name: str = DRIVER, endpoint: str = "/old", version: str = "v1") -> Driver:
-        driver = Driver(name, endpoint, version)
+    async def driver(self, name: str = DRIVER, endpoint: str = "/old", version: str = "v1", **options: str) -> Driver:
+        driver = Driver(name, endpoint, version, **options)
         driver.server = await self.network.host("node").serve(f"unix:{endpoint}", driver.methods)
         await self.claims.drivers.register(driver.plugin)
         return driver
@@ -249,10 +249,14 @@ async def test_prepared_claims_survive_a_kubelet_restart(world: World, *, tmp_pa
     await world.wait_until(lambda: sorted(driver.calls[2:]) == ["+stays", "-goes"], 180)
 
 
+@pytest.mark.parametrize(("version", "service"), [("1.36", "v1alpha1"), ("1.37", "v1alpha1"), ("1.37", "v1")])
 @scene(run_on_node, start=False)
-async def test_device_health_becomes_unknown_when_stale(world: World, *, tmp_path: Path) -> None:
+async def test_device_health_becomes_unknown_when_stale(
+    world: World, *, tmp_path: Path, emulate: Any, version: str, service: str
+) -> None:
+    emulate(version)
     node = Node(world, tmp_path)
-    driver = await node.driver()
+    driver = await node.driver(health=service)
     await node.pod("p", "a")
     await world.wait_for_ready("default/p")
 

@@ -59,3 +59,9 @@ def test_an_administrator_allows_further_sysctls() -> None:
     ):
         with pytest.raises(ValueError, match=why):
             build_allowlist([pattern])
+
+
+def test_tcp_send_sysctls_are_safe_since_1_37(emulate) -> None:
+    before = build_allowlist(()).keys()
+    emulate("1.37")
+    assert build_allowlist(()).keys() - before == {"net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat"}

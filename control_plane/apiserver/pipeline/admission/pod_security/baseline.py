@@ -64,6 +64,10 @@ ALLOWED_SYSCTLS: Final = {
     "net.ipv4.tcp_fin_timeout": 29,
     "net.ipv4.tcp_keepalive_intvl": 29,
     "net.ipv4.tcp_keepalive_probes": 29,
+    "net.ipv4.tcp_rmem": 32,
+    "net.ipv4.tcp_wmem": 32,
+    "net.ipv4.tcp_slow_start_after_idle": 37,
+    "net.ipv4.tcp_notsent_lowat": 37,
 }
 USER_NAMESPACE_SINCE_MINOR: Final = 35
 """The minor release that relaxed some checks for pods in a user namespace, which are not root on the host."""

@@ -92,3 +92,11 @@ def test_joining_machines_read_the_release_from_any_control_plane(missing, expec
         del published["data"][key]
     info = cluster_info.parse_config_map(published)
     assert (info.created_by, info.kubernetes_version) == (expected, "1.36")
+
+
+def test_a_cluster_that_got_the_default_for_an_unknown_image_still_starts_with_it(capsys) -> None:
+    options = UpOptions(kubernetes_version="1.37", feature_gates=[GATE])
+    earlier = ClusterConfig("a", feature_gates=(GATE,), created_by="0.5.0")
+    assert changes.drop_unusable_file_settings(earlier, options) == UpOptions(feature_gates=[GATE])
+    assert "--kubernetes-version 1.36, not 1.37" in capsys.readouterr().out
+    assert changes.drop_unusable_file_settings(ClusterConfig("a", feature_gates=(GATE,)), options) == options

@@ -340,3 +340,37 @@ async def test_memory_uses_binary_units_and_a_huge_ratio_scales_to_max_replicas(
     await world.settle(3)
     assert replicas(world) == 3
     assert status(world)["status"]["currentMetrics"][0]["resource"]["current"] == {"averageValue": "5Gi"}
+
+
+def test_only_a_target_that_the_hpa_scaled_to_zero_comes_back(emulate) -> None:
+    target = {"type": "AverageValue", "averageValue": "10"}
+    queue = {"type": "External", "external": {"metric": {"name": "queue"}, "target": target}}
+
+    async def sync(world: World, length: int) -> int:
+        FakeMetrics.values["queue{}"] = length * 1000
+        await asyncio.sleep(60)
+        return replicas(world)
+
+    async def body(world: World) -> None:
+        await start_controller(world)
+        behavior = {"scaleDown": {"stabilizationWindowSeconds": 0, "policies": [{"type": "Percent", "value": 100}]}}
+        behavior["scaleUp"] = {"policies": [{"type": "Pods", "value": 4, "periodSeconds": 15}]}
+        world.api.put("horizontalpodautoscalers", autoscaler("web", 0, 10, queue, behavior=behavior))
+        assert await sync(world, 0) == 0
+        assert condition(world, "ScaledToZero") == ("True", "ScaledToZero")
+        assert condition(world, "ScalingActive") == ("True", "ValidMetricFound")
+        assert await sync(world, 25) == 3
+        assert condition(world, "ScaledToZero") == ("False", "NotScaledToZero")
+
+        assert await sync(world, 0) == 0
+        world.api.change("horizontalpodautoscalers", "default/web", {"spec": {"minReplicas": 2}})
+        assert await sync(world, 0) == 2
+        assert meta.status(status(world))["observedGeneration"] == meta.generation(status(world)) > 0
+
+        world.api.change("horizontalpodautoscalers", "default/web", {"spec": {"minReplicas": 0}})
+        world.api.change("deployments", "default/web", {"spec": {"replicas": 0}})
+        assert await sync(world, 25) == 0
+        assert condition(world, "ScalingActive") == ("False", "ScalingDisabled")
+
+    emulate("1.37")
+    run(body)

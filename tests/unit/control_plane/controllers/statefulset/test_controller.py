@@ -445,3 +445,20 @@ async def test_a_parallel_update_waits_for_min_ready_seconds_and_no_longer(world
     assert call_order(world, "delete") == ["db-2"]
     await world.settle(3)
     assert call_order(world, "delete") == ["db-2", "db-1"]
+
+
+@pytest.mark.parametrize("version", ["1.36", "1.37"])
+def test_on_delete_update_completes_since_1_37(emulate, version: str) -> None:
+    async def body(world: World) -> None:
+        start(world)
+        world.api.put("statefulsets", stateful_set(replicas=1, updateStrategy={"type": "OnDelete"}))
+        await world.settle(10)
+        world.api.change("statefulsets", "default/db", {"spec": {"template": template("app:2", app="db")}})
+        await world.client.resource("", "v1", "pods").delete("db-0", namespace="default")
+        await world.settle(20)
+        assert images(world) == {"db-0": "app:2"}
+        found = get_stateful_set(world)["status"]
+        assert (found["currentRevision"] == found["updateRevision"]) == (version == "1.37")
+
+    emulate(version)
+    run(body)

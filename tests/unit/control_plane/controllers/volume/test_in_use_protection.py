@@ -1,6 +1,6 @@
 """Tests that PVCs and PVs are not deleted while in use."""
 
-from argosy.objects import meta, storage
+from argosy.objects import conditions, meta, storage
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.controllers.volume.test_binder import (
@@ -73,3 +73,28 @@ async def test_attributes_class_in_use_is_protected_from_deletion(cluster: Clust
         await cluster.patch(resource, key, change, subresource)
     await cluster.settle(1)
     assert await cluster.get(classes, "gold") is None
+
+
+def test_a_bound_pvc_reports_since_when_it_is_unused(emulate) -> None:
+    async def unused(world: World) -> dict:
+        await world.settle()
+        return conditions.get(world.api.one(PVCS, "default/c"), "Unused") or {}
+
+    async def body(world: World) -> None:
+        world.start_controllers("persistentvolumeclaim-protection-controller")
+        world.api.put(PVCS, make_pvc("c"))
+        assert await unused(world) == {}
+        world.api.change(PVCS, "default/c", {"status": {"phase": "Bound"}})
+        first = await unused(world)
+        assert (first["status"], first["reason"]) == ("True", "NoPodsUsingPVC")
+        world.api.put(
+            "pods", pod("p", spec={"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "c"}}]})
+        )
+        assert (await unused(world))["reason"] == "PodUsingPVC"
+        await world.settle(60)
+        world.api.change("pods", "default/p", {"status": {"phase": "Succeeded"}})
+        again = await unused(world)
+        assert again["status"] == "True" and again["lastTransitionTime"] > first["lastTransitionTime"]
+
+    emulate("1.37")
+    run(body)

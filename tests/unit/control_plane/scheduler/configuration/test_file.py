@@ -63,7 +63,7 @@ REFUSED = {
     arguments(
         "PodTopologySpread", f"defaultConstraints: [{{{ZONES}, labelSelector: {{}}}}]"
     ): "labelSelector: must not be set",
-    arguments("VolumeBinding", "shape: []"): "args.shape: scoring by storage capacity is not supported",
+    arguments("VolumeBinding", "shape: []"): "args.shape: a custom shape",
     arguments(
         "NodeAffinity",
         "addedAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "

@@ -84,3 +84,52 @@ async def test_existing_pv_needs_no_storage_capacity(api: FakeApi, _s: Scheduler
     api.put("persistentvolumes", volume("v", "b"))
     assert await get_selected_node(api) == ""
     assert meta.spec(api.objects["persistentvolumes", "v"])["claimRef"]["name"] == "c"
+
+
+@pytest.mark.parametrize("has_free_pvs", [False, True])
+@pytest.mark.parametrize(("version", "where"), [("1.36", "a"), ("1.37", "b")])
+def test_more_free_storage_outweighs_more_free_cpu_since_1_37(emulate, version, where, has_free_pvs) -> None:
+    async def body(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+        api.put("nodes", node("a", cpu="64"))
+        api.put("nodes", node("b"))
+        api.put("storageclasses", storage_class("local", provisioner="disk"))
+        driver(api, True)
+        for name, size, topology in (
+            ("a", "1Gi", {"matchLabels": {storage.HOSTNAME_LABEL: "a"}}),
+            ("b", "1Ti", NOT_A),
+        ):
+            publish_capacity(
+                api, {"metadata": {"name": name, "namespace": "driver"}, "nodeTopology": topology, "capacity": size}
+            )
+            if has_free_pvs:
+                made = volume(name)
+                on_node = {"key": storage.HOSTNAME_LABEL, "operator": "In", "values": [name]}
+                affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}}
+                made["spec"] |= {"capacity": {"storage": size}, "nodeAffinity": affinity}
+                api.put("persistentvolumes", made)
+        api.put("persistentvolumeclaims", make_pvc("c"))
+        await asyncio.sleep(1)
+        api.put("pods", pod_with_pvcs("p", "c", cpu="1"))
+        assert await get_selected_node(api) == ("" if has_free_pvs else where)
+        assert not has_free_pvs or meta.spec(api.objects["persistentvolumes", where])["claimRef"]["name"] == "c"
+
+    emulate(version)
+    run(body)
+
+
+def test_pod_waits_for_a_node_with_a_driver_that_asks_for_it(emulate) -> None:
+    async def body(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+        api.put("nodes", node("a", cpu="64"))
+        api.put("nodes", node("b"))
+        api.put("storageclasses", storage_class("local", provisioner="disk"))
+        api.put("csidrivers", {"metadata": {"name": "disk"}, "spec": {"preventPodSchedulingIfMissing": True}})
+        api.put("persistentvolumeclaims", make_pvc("c"))
+        await asyncio.sleep(1)
+        api.put("pods", pod_with_pvcs("p", "c", cpu="1"))
+        await asyncio.sleep(1)
+        assert "2 disk CSI driver is not installed on the node" in scheduling_message(api, "p")
+        api.put("csinodes", {"metadata": {"name": "b"}, "spec": {"drivers": [{"name": "disk", "nodeID": "b"}]}})
+        assert await get_selected_node(api) == "b"
+
+    emulate("1.37")
+    run(body)
