@@ -17,7 +17,8 @@ from argosy.base.ip_families import IPV6
 from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
-from argosy.deploy.spec.layout import LAN_CIDR, Layout, lan_ipv6_cidr
+from argosy.deploy.spec.layout import LAN_CIDR, UPLINK_CIDR_IPV6, Layout, find_overlap, lan_ipv6_cidr
+from argosy.deploy.spec.topology import uplink_cidr
 
 CANDIDATE_CIDRS: Final = (
     *(f"10.{number}.0.0/16" for number in range(77, 96)),
@@ -39,19 +40,36 @@ def choose_lan_cidr(config: ClusterConfig) -> str:
     """Return the first free CIDR for a new cluster's virtual LAN, or the default, 10.77.0.0/16, if none is free.
 
     The default is also returned if an etcd server or registry in `config` has an address inside it. Such an address
-    is taken to be on the cluster's own LAN.
+    is taken to be on the cluster's own LAN. A CIDR that overlaps the cluster's pod or Service subnets is never
+    returned, and CidrInUseError is raised if they leave none.
     """
-    named = _addresses_in(config)
-    if any(address in ipaddress.ip_network(LAN_CIDR) for address in named):
-        return LAN_CIDR
     ipv6 = IPV6 in config.ip_families
-    own = map(ipaddress.ip_network, (*config.pod_cidrs, *config.service_cidrs))
+    own = (*config.pod_cidrs, *config.service_cidrs)
+    usable = [lan for lan in CANDIDATE_CIDRS if not any(find_overlap(str(net), own) for net in _of_lan(lan, ipv6))]
+    if not usable:
+        raise CidrInUseError(
+            f"the pod and Service subnets ({', '.join(own)}) leave no subnet for the nodes; choose smaller ones, "
+            f"which spare {LAN_CIDR}" + (f" and {lan_ipv6_cidr(LAN_CIDR)}" if ipv6 else "")
+        )
+    named = _addresses_in(config)
+    if LAN_CIDR in usable and any(address in ipaddress.ip_network(LAN_CIDR) for address in named):
+        return LAN_CIDR
     others = map(ipaddress.ip_network, other_cluster_cidrs(config.name).values())
-    taken = [*list_routed_networks(ipv6), *others, *map(ipaddress.ip_network, named), *own]
-    for candidate in CANDIDATE_CIDRS:
+    taken = [*list_routed_networks(ipv6), *others, *map(ipaddress.ip_network, named)]
+    for candidate in usable:
         if not any(wanted.overlaps(network) for wanted in _of_lan(candidate, ipv6) for network in taken):
             return candidate
-    return LAN_CIDR
+    return usable[0]
+
+
+def describe_overlaps(config: ClusterConfig) -> list[str]:
+    """Return a note for each pod or Service subnet that overlaps a subnet which Argosy could not move."""
+    fixed = (uplink_cidr(config), UPLINK_CIDR_IPV6) if config.uplink and config.is_on_lan else ()
+    return [
+        f"the subnet {own} overlaps the uplink's {cidr}, so outbound access and DNS may fail; choose another subnet"
+        for cidr in fixed
+        if (own := find_overlap(cidr, (*config.pod_cidrs, *config.service_cidrs)))
+    ]
 
 
 def check_cidr_is_free(lan: str, *, ipv6: bool = False) -> None:

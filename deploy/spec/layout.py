@@ -8,6 +8,7 @@ from __future__ import annotations
 import ipaddress
 import os
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
@@ -41,7 +42,10 @@ LOAD_BALANCER_POOL: Final = "10.77.200.0/24"
 CLUSTER_DOMAIN: Final = "cluster.local"
 UPLINK_DEVICE: Final = "tap0"
 """The LAN's device for outbound access."""
-UPLINK_DNS: Final = "10.0.2.3"
+UPLINK_CIDRS: Final = ("10.0.2.0/24", "198.19.254.0/24", "172.31.254.0/24", "192.168.254.0/24")
+"""The subnets that the uplink can use. The first is slirp4netns's default."""
+UPLINK_CIDR_IPV6: Final = "fd00::/64"
+"""The uplink's IPv6 subnet, which slirp4netns cannot change."""
 UPLINK_DNS_IPV6: Final = "fd00::3"
 
 ETCD_CLIENT_PORT: Final = 2379
@@ -96,6 +100,11 @@ def check_cluster_name(name: str) -> str:
             "each part between dots begins and ends with a letter or digit"
         )
     return name
+
+
+def find_overlap(cidr: str, others: Iterable[str]) -> str:
+    """Return the first of `others` that overlaps `cidr`, or an empty string."""
+    return next((other for other in others if ipaddress.ip_network(cidr).overlaps(ipaddress.ip_network(other))), "")
 
 
 def translate_to_lan(lan: str, address: str) -> str:

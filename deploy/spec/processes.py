@@ -23,6 +23,7 @@ from argosy.deploy.spec.layout import (
     KUBELET_PORT,
     LOAD_BALANCER_POOL,
     SCHEDULER_PORT,
+    UPLINK_CIDRS,
     UPLINK_DEVICE,
     Layout,
     translate_to_lan,
@@ -39,6 +40,7 @@ from argosy.deploy.spec.topology import (
     first_hollow_ips,
     lan_addresses,
     port_socket_name,
+    uplink_cidr,
 )
 
 NODE_PORT_RANGE: Final = "30000-32767"
@@ -511,6 +513,7 @@ def _uplink(layout: Layout, config: ClusterConfig) -> list[ProcessSpec]:
         return []
     arguments = (
         *("slirp4netns", "--configure", "--mtu=1500", "--disable-host-loopback", "--netns-type=path"),
+        *((f"--cidr={cidr}",) if (cidr := uplink_cidr(config)) != UPLINK_CIDRS[0] else ()),
         *(("--enable-ipv6",) if IPV6 in config.ip_families else ()),
         *(layout.netns_path("lan"), UPLINK_DEVICE),
     )

@@ -23,13 +23,14 @@ from argosy.deploy.spec.layout import (
     ETCD_PEER_PORT,
     FIRST_HOLLOW_IP,
     HOLLOW_NODE_CIDR,
-    UPLINK_DNS,
+    UPLINK_CIDRS,
     UPLINK_DNS_IPV6,
     Layout,
     address_in_family,
     control_plane_ip,
     etcd_ip,
     etcd_member_name,
+    find_overlap,
     gateway_api_cidr,
     ingress_client_ip,
     node_ip,
@@ -216,7 +217,7 @@ def build_lan_topology(layout: Layout, config: ClusterConfig, host_dns: HostDnsC
             namespace=layout.netns_path(etcd_member_name(number)),
         ),
     )
-    upstream = (UPLINK_DNS,) if config.uplink else ()
+    upstream = (_uplink_resolver(config),) if config.uplink else ()
     # Pods with dnsPolicy Default use the node's resolvers, and cannot reach the first without IPv4.
     resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.ip_families else upstream
     node_ips = {
@@ -249,6 +250,17 @@ def build_lan_topology(layout: Layout, config: ClusterConfig, host_dns: HostDnsC
             *(node_network_member(config, item) for item in config.nodes if item.should_run),
         ),
     )
+
+
+def uplink_cidr(config: ClusterConfig) -> str:
+    """Return the uplink's IPv4 subnet, which overlaps none of the cluster's own."""
+    own = (config.lan, *config.pod_cidrs, *config.service_cidrs)
+    return next((cidr for cidr in UPLINK_CIDRS if not find_overlap(cidr, own)), UPLINK_CIDRS[0])
+
+
+def _uplink_resolver(config: ClusterConfig) -> str:
+    """Return the address at which slirp4netns forwards queries to the host's resolver."""
+    return uplink_cidr(config).replace(".0/24", ".3")
 
 
 def lan_addresses(config: ClusterConfig, address: str) -> tuple[str, ...]:

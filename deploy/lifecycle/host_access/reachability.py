@@ -21,9 +21,8 @@ def print_access_info(layout: Layout, config: ClusterConfig) -> None:
         )
     if config.local_registry_port:
         print(f"Push images to localhost:{config.local_registry_port}/NAME:TAG; pods use them by the same name.")
-    found = unreachable_reason(layout, config)
-    if found:
-        print(f"Note: {found}.", file=sys.stderr)
+    for note in filter(None, (unreachable_reason(layout, config), *lan_cidrs.describe_overlaps(config))):
+        print(f"Note: {note}.", file=sys.stderr)
 
 
 def unreachable_reason(layout: Layout, config: ClusterConfig) -> str:

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from argosy.deploy.network import lan_cidrs
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec import topology
+from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
+from argosy.deploy.spec.layout import Layout
 from tests.unit.deploy.occupied_machine import OccupiedMachine
 
 
@@ -28,3 +32,27 @@ def test_each_cluster_gets_the_first_free_range(machine: OccupiedMachine) -> Non
 def test_registry_address_in_the_default_cidr_keeps_that_cidr(machine: OccupiedMachine) -> None:
     machine.clusters["first"] = ClusterConfig("first")
     assert lan_cidrs.choose_lan_cidr(ClusterConfig("new", registries=("a=http://10.77.0.1:5000",))) == "10.77.0.0/16"
+
+
+@pytest.mark.parametrize(
+    ("pods", "services", "uplink"),
+    [
+        ("10.244.0.0/16", "10.96.0.0/16", "10.0.2"),
+        ("10.244.0.0/16", "10.0.0.0/16", "198.19.254"),
+        ("10.0.0.0/16", "198.18.0.0/15", "172.31.254"),
+    ],
+)
+def test_the_uplink_avoids_the_clusters_subnets(pods: str, services: str, uplink: str) -> None:
+    node = NodeConfig("node-1", 1, 1.0, 1 << 30)
+    config = ClusterConfig("new", nodes=(node,), uplink=True, cluster_cidr=pods, service_cidr=services)
+    assert topology.uplink_cidr(config) == f"{uplink}.0/24"
+    assert topology.build_lan_topology(Layout("new"), config).nodes["node-1"].nameservers == (f"{uplink}.3",)
+    assert not lan_cidrs.describe_overlaps(config)
+
+
+def test_an_overlap_that_cannot_be_avoided_is_reported() -> None:
+    config = ClusterConfig("new", uplink=True, cluster_cidr="fd00:1::/56", service_cidr="fd00::/108")
+    (note,) = lan_cidrs.describe_overlaps(config)
+    assert "fd00::/108 overlaps the uplink's fd00::/64" in note
+    with pytest.raises(lan_cidrs.CidrInUseError, match="leave no subnet for the nodes"):
+        lan_cidrs.choose_lan_cidr(ClusterConfig("new", cluster_cidr="10.0.0.0/8", service_cidr="198.18.0.0/15"))
