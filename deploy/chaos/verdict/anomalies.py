@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -88,9 +89,19 @@ def find_causes(
     return causes
 
 
+def list_uncertain_causes(faults: Sequence[FaultRun]) -> list[str]:
+    """Return a note for each two faults whose losses cannot be told apart."""
+    return [
+        f"nothing could be read back between faults {first.number} and {second.number}, so either may have caused "
+        "the losses that are counted under them"
+        for first, second in itertools.pairwise(fault for fault in faults if not fault.problem)
+        if not first.was_checked and (first.lost or second.lost)
+    ]
+
+
 def _choose_likeliest(faults: Sequence[FaultRun], operation: ClientOperation) -> FaultRun:
-    """Choose among the faults up to the next read: a partition during the operation, or else one that hits disks."""
-    if faults[0].kind != "partition" or operation.ended_s < faults[0].begun_s:
+    """Choose among the faults up to the next read: a partition of the operation's pod, or else one that hits disks."""
+    if faults[0].kind != "partition" or operation.ended_s < faults[0].begun_s or operation.pod not in faults[0].pods:
         for fault in faults:
             if fault.kind in ("power-cut", "corrupt"):
                 return fault

@@ -222,7 +222,7 @@ class Attempt:
         for _ in range(INJECTION_ATTEMPTS):
             try:
                 victims = self._bed.ask(lambda: choose_victims(step, self._application, self._list_writers()))
-                fault.begun_s, fault.problem = self._now_s(), ""
+                fault.begun_s, fault.problem, fault.pods = self._now_s(), "", victims.names
                 return self._bed.injector.inject(step, victims)
             except (UserError, OSError) as error:
                 fault.problem = describe_error(error)
@@ -309,6 +309,7 @@ class Attempt:
         for fault in result.faults:
             if lost := causes.get(fault.number):
                 fault.lost, fault.first_lost_s = len(lost), lost[0].begun_s
+        result.notes += anomalies.list_uncertain_causes(result.faults)
         result.doubts += _list_ineffective(result.faults)
         if not result.anomalies and not any(each.kind == "power-cut" and not each.problem for each in result.faults):
             result.notes.append("no power was cut, so this does not show that writes reach the disk")

@@ -51,6 +51,8 @@ class FaultRun(msgspec.Struct):
     """How many lost writes it is the likely cause of."""
     first_lost_s: float | None = None
     """When the first of those was sent, which may be long before the fault."""
+    pods: list[str] = []
+    """The pods that it hit."""
 
 
 class FinalRead(msgspec.Struct):

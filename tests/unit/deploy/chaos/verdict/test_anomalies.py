@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
-from argosy.deploy.chaos.verdict.anomalies import check_reads, check_writes, find_causes
+from argosy.deploy.chaos.verdict.anomalies import check_reads, check_writes, find_causes, list_uncertain_causes
 from argosy.deploy.chaos.verdict.result import ChaosTestResult, FaultRun, FinalRead
 from tests.unit.deploy.chaos.verdict.stores import read, write
 
@@ -47,13 +48,16 @@ def test_a_loss_is_attributed_to_the_next_fault_that_took_effect() -> None:
 
 @pytest.mark.parametrize(
     ("kind", "was_checked", "causes"),
-    [("pause", True, {1: 2}), ("pause", False, {2: 2}), ("partition", False, {1: 1, 2: 1})],
+    [("pause", True, {1: 3}), ("pause", False, {2: 3}), ("partition", False, {1: 1, 2: 2})],
 )
 def test_without_a_read_in_between_a_power_cut_is_the_likelier_cause(
     kind: str, was_checked: bool, causes: dict
 ) -> None:
-    faults = [FaultRun(1, kind, "", 2, 4, was_checked=was_checked), FaultRun(2, "power-cut", "", 5, 6)]
-    assert count_causes(faults, [write(1, 1, 1), write(2, 3, 3)]) == causes
+    isolated, elsewhere = write(2, 3, 3), replace(write(3, 3, 3), pod="majority")
+    first = FaultRun(1, kind, "", 2, 4, was_checked=was_checked, pods=[isolated.pod])
+    faults = [first, FaultRun(2, "power-cut", "", 5, 6, lost=1)]
+    assert count_causes(faults, [write(1, 1, 1), isolated, elsewhere]) == causes
+    assert bool(list_uncertain_causes(faults)) is not was_checked
 
 
 def passing_result() -> ChaosTestResult:
