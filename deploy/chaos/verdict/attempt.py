@@ -43,6 +43,8 @@ MAX_BACKOFF_S: Final = 300.0
 LEAD_S: Final = 3.0
 """How long the clients write after a recovery, at least, before the next fault."""
 INJECTION_ATTEMPTS: Final = 3
+SLOW_FAULT_S: Final = 5.0
+"""How much longer than planned a fault may last before its description says so."""
 LOGIN_TIMEOUT_S: Final = 3.0
 """How long a login may keep failing, as when the server is still creating its users."""
 _LOGIN_ERROR: Final = re.compile("password|auth", re.IGNORECASE)
@@ -214,6 +216,8 @@ class Attempt:
                 except (UserError, OSError) as error:
                     fault.problem, self._is_healed = f"healing failed: {describe_error(error)}", False
         fault.healed_s = self._now_s()
+        if active and (lasted_s := fault.healed_s - fault.begun_s) > step.for_s + SLOW_FAULT_S:
+            fault.text += f" ({lasted_s:.0f} s with injecting and healing)"
         if fault.problem:
             self._say(f"fault {number} had no effect: {fault.problem}")
         return fault

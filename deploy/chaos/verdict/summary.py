@@ -22,7 +22,7 @@ def describe_recovery(fault: FaultRun) -> str:
     if fault.problem:
         return f"no effect: {fault.problem}"
     if fault.time_to_recover_s is None:
-        return "not recovered"
+        return "no write succeeded before the clients stopped"
     if not fault.downtime_s:
         return "no downtime"
     return f"down {fault.downtime_s:.1f} s, recovered in {fault.time_to_recover_s:.1f} s"
