@@ -44,6 +44,7 @@ _OTHER_FORMATS: Final = {
     b"\xd0\xcf\x11\xe0": "is an Excel workbook; save the sheet as CSV",
     b"\x1f\x8b": "is compressed; unpack it with gunzip",
 }
+_BINARY_GATLING: Final = re.compile(rb"\x00{4}[\x05-\x20]3\.[0-9]+\.")
 _COMMENT_LINE: Final = re.compile(r"^(#|//|```).*", re.MULTILINE)
 _JSON_START: Final = re.compile(r'\s*(\{\s*["}]|\[\s*[]{[0-9])')
 
@@ -74,11 +75,13 @@ def _read_layout(file: str, text: str, options: LoadFormat) -> list[Series]:
         return load_testers.read_k6_json(file, text, options)
     if request_logs.ACCESS_LOG_TIME.search(head):
         return request_logs.count_requests(file, "requests", request_logs.list_access_log(file, text), options)
+    if load_testers.GATLING_RECORD.search(head):
+        return load_testers.read_gatling(file, text, options)
     if prometheus.PROMTOOL_HEADING.search(head):
         return prometheus.read_promtool(file, _check_size(file, text))
     if _JSON_START.match(uncommented := _COMMENT_LINE.sub("", text)):
         if options.values == "requests":
-            return request_logs.count_requests(file, "requests", request_logs.list_json_log(file, text), options)
+            return request_logs.read_json_log(file, text, options)
         return _read_json(file, _check_size(file, uncommented), options)
     headers = list_headers(text)
     for header in headers:
@@ -119,6 +122,8 @@ def _decode(file: str, data: bytes) -> str:
     for signature, problem in _OTHER_FORMATS.items():
         if data.startswith(signature):
             raise ScenarioError(f"{file} {problem}")
+    if _BINARY_GATLING.match(data):
+        raise ScenarioError(f"{file} is Gatling's binary log; pass the tested server's access log or request rate")
     try:
         text = yaml_io.decode_text(data)
     except yaml_io.YamlError:

@@ -14,6 +14,8 @@ from typing import Final, Literal
 import numpy as np
 from numpy.typing import NDArray
 
+from argosy.simulation.inputs.load.counters import accumulate_rises
+from argosy.simulation.inputs.load.numbers import find_period_s
 from argosy.simulation.inputs.load.parts import LOG_HINT
 from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series, TimeBase, split_words
 from argosy.simulation.inputs.values import MAX_RATE_PER_S, format_duration, quote
@@ -23,7 +25,8 @@ STEP_S: Final = 0.001
 """How long a step between two values with the same time takes."""
 _PERIODS_S: Final = {"per-second": 1.0, "per-minute": 60.0, "per-hour": 3600.0}
 _COUNTER_SUFFIXES: Final = ("_total", "_count", "_bucket")
-_COUNTER_NAME: Final = re.compile(r"total|_count|counter|cumulative", re.IGNORECASE)
+_COUNTERS_WITHOUT_SUFFIX: Final = "nginx_ingress_controller_requests"
+_COUNTER_NAME: Final = re.compile(rf"total|_count|counter|cumulative|{_COUNTERS_WITHOUT_SUFFIX}", re.IGNORECASE)
 _NOT_ALL_REQUESTS: Final = {
     r"\bhistogram_quantile\(|_(seconds|milliseconds|bytes)_(total|sum)\b": "measures time or bytes, not requests",
     r"^(up|(go|process|jvm|container)_(goroutines|threads|mem|cpu|open_fds)\w*|kube_\w+_replicas\w*)\{": (
@@ -33,6 +36,9 @@ _NOT_ALL_REQUESTS: Final = {
 }
 """Why a series is not a load, by a pattern in its name. Grafana names a series without labels after its query."""
 _LARGE_COUNT: Final = 50_000
+_LARGE_START: Final = 5_000
+"""A measured rate that starts this high hardly ever rises `_STEADY_RISES` times without a fall."""
+_STEADY_RISES: Final = 10
 _GAP_STEPS: Final = 5
 _FILLED_IN: Final = "are filled in from their neighbors. Write 0 for no load."
 _BRIDGED: Final = "are bridged. Add rows with 0 for no load."
@@ -95,11 +101,9 @@ def read_rates(series: Series, options: LoadFormat) -> Rates:
         raise ScenarioError(
             f"{samples.locate(points[0][2])}: a rate cannot be computed from one count; add more rows"
         )
+    warnings = list(samples.warnings)
     if meaning == "counter":
-        # A counter that falls was reset to 0, as when its pod restarts.
-        rises = [later - earlier if later >= earlier else later for earlier, later in pairwise(values)]
-        rates = [rise / (end - start) for rise, (start, end) in zip(rises, pairwise(times_s), strict=True)]
-        rates.insert(0, rates[0])
+        rates = _differentiate(points, warnings)
     else:
         period_s = (
             _usual_step_s(times_s) if meaning == "per-row" else _PERIODS_S.get(meaning, samples.period_s or 1.0)
@@ -118,9 +122,20 @@ def read_rates(series: Series, options: LoadFormat) -> Rates:
         rates_per_s=rates,
         time_base=samples.time_base,
         assumptions=assumptions,
+        warnings=warnings,
         empty_times_s=sorted(set(samples.times_s) - {time_s for time_s, _, _ in points}),
         source="counter" if meaning == "counter" else "rates",
     )
+
+
+def _differentiate(points: Sequence[tuple[float, float, int]], warnings: list[str]) -> list[float]:
+    """Return a counter's rate in the step before each of the sorted points, and add to `warnings`."""
+    written = sorted(points, key=lambda point: point[2])
+    rises = accumulate_rises([time_s for time_s, _, _ in written], [value for _, value, _ in written])
+    warnings += rises.warnings
+    rates = (np.diff(rises.sums) / np.diff(rises.elapsed_s)).tolist()
+    by_index = {written[at][2]: rate for at, rate in zip(rises.indexes, [rates[0], *rates], strict=True)}
+    return [by_index[index] for _, _, index in points]
 
 
 def _convert_counts(samples: Samples, times_s: Sequence[float], counts: Sequence[float]) -> Rates:
@@ -231,11 +246,13 @@ def _find_meaning(
         )
     falls = sum(later < earlier for earlier, later in pairwise(values))
     rises = sum(later > earlier for earlier, later in pairwise(values))
-    if series.labels.get("__name__", "").endswith(_COUNTER_SUFFIXES) and falls <= max(1, len(values) // 10):
-        assumptions.append("A metric that ends in _total, _count or _bucket is a counter. Change this with --values.")
+    name = series.labels.get("__name__", "")
+    is_counter = name.endswith(_COUNTER_SUFFIXES) or name == _COUNTERS_WITHOUT_SUFFIX
+    if is_counter and falls <= max(1, len(values) // 10):
+        which = "A metric that ends in _total, _count or _bucket" if name.endswith(_COUNTER_SUFFIXES) else name
+        assumptions.append(f"{which} is a counter. Change this with --values.")
         return "counter"
-    is_suspect = _COUNTER_NAME.search(series.name) or (rises >= 3 and max(values) >= _LARGE_COUNT)
-    if is_suspect and rises >= 2 and falls <= rises // 10:
+    if (is_counter and rises > 2 * falls) or _resembles_counter(series, samples, values, rises, falls):
         raise ScenarioError(
             f"{samples.locate(last)}: {quote(series.name)} keeps rising, to {values[-1]:,.0f} here. Pass "
             "`--values counter` if it is a running total, or `--values per-second` if it is a rate"
@@ -247,6 +264,21 @@ def _find_meaning(
         )
     assumptions.append(_PER_SECOND)
     return ""
+
+
+def _resembles_counter(series: Series, samples: Samples, values: Sequence[float], rises: int, falls: int) -> bool:
+    """Return whether a series hardly ever falls, and has a name or a size that fits a running total."""
+    if rises < 2 or falls > rises // 10:
+        return False
+    if _COUNTER_NAME.search(series.name) or (rises >= 3 and max(values) >= _LARGE_COUNT):
+        return True
+    if samples.time_base != "date" or not all(float(value).is_integer() for value in values):
+        return False
+    # Prometheus drops the name from the result of rate(), so a series that has one is as it was scraped.
+    name = series.labels.get("__name__", "")
+    if find_period_s(name) or "rate" in split_words(name):
+        return False
+    return (bool(name) and rises >= 3) or (rises >= _STEADY_RISES and values[0] >= _LARGE_START)
 
 
 def _find_unclear_unit(series: Series, samples: Samples) -> str:

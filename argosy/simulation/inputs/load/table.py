@@ -73,7 +73,7 @@ def read_table(file: str, text: str) -> Table:
         separator = _choose_separator(lines)
     if text.count(separator) > MAX_CELLS:
         raise ScenarioError(f"{file} has more than {MAX_CELLS:,} cells; export fewer series, or use a longer step")
-    rows = list(_split_rows(file, lines, separator))
+    rows = _drop_numbered_header(list(_split_rows(file, lines, separator)))
     first = next((index for index, row in enumerate(rows[: 10 * SAMPLE_ROWS]) if _is_data(row.cells)), None)
     if first is None:
         if len(rows) > 1 and (unit := _OTHER_UNIT.search(lines[rows[1].line - 1])):
@@ -99,6 +99,18 @@ def read_table(file: str, text: str) -> Table:
         )
     skipped = [row.line for row in above if row.cells != names and any(map(read_number, row.cells))]
     return Table(separator, names or [""] * width, time_columns, body, skipped)
+
+
+def _drop_numbered_header(rows: list[Row]) -> list[Row]:
+    """Return the rows without a header such as `,0`, which pandas writes for columns that have no names."""
+    for index, row in enumerate(rows[:SAMPLE_ROWS]):
+        label, *names = row.cells
+        is_label = label == "Unnamed: 0" or not (re.search("[0-9]", label) or is_time_name(label))
+        if names and is_label and names == [str(number) for number in range(len(names))]:
+            return rows[index + 1 :]
+        if _is_data(row.cells):
+            break
+    return rows
 
 
 def is_remark(line: str) -> bool:

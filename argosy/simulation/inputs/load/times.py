@@ -16,6 +16,7 @@ from argosy.simulation.inputs.values import format_duration, quote
 from argosy.simulation.scenario import ScenarioError
 
 DAY_S: Final = 86_400
+ASSUMED_SECONDS: Final = "Times without a unit are seconds. Change this with --time-unit."
 _UNIX_S: Final = (9e8, 7e9)
 """Numbers in this range, or in a range that is 1,000 times greater for each finer unit, are Unix times."""
 _SPREADSHEET_DAYS: Final = (40_000, 60_000)
@@ -199,7 +200,7 @@ class TimeColumn:
                 f"has no unit, and as seconds the load would last only {format_duration(plain[last])}: pass "
                 "`--time-unit s`, `--time-unit m` or `--time-unit h`",
             )
-        return 1.0, ("Times without a unit are seconds. Change this with --time-unit.",)
+        return 1.0, (ASSUMED_SECONDS,)
 
 
 def count_midnights(seconds: Sequence[float], locate: Callable[[int], str]) -> list[float]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.load.cross_check import describe_disagreement
 from argosy.simulation.inputs.load.misdirected import MisdirectedLoad, find_misdirected_load
 from argosy.simulation.inputs.load.rates import Rates, add_up, read_rates
 from argosy.simulation.inputs.load.series import LoadFormat
@@ -73,7 +74,10 @@ def build_loads(
             f"the load has {points:,} points, but the limit is {MAX_LOAD_POINTS:,}; use a longer step"
         )
     loads = WorkloadLoads(list(find_misdirected_load(files, assignment, catalog, objects.ignored_workloads)))
+    siblings = {series: file.series for file in files for series in file.series}
     for series, read in parsed.items():
+        if disagreement := describe_disagreement(series, read, siblings[series], options):
+            loads.warnings.append(Note(series.file, disagreement))
         loads.warnings += [Note(series.file, text) for text in read.warnings]
         # A column with a workload's name is Argosy's own format, which is per second by definition.
         if read.is_unit_assumed and not catalog.match_targets(series.name):

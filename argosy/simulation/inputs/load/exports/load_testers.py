@@ -1,19 +1,21 @@
-"""Reads the results of k6 (`--out csv`, `--out json`), JMeter (JTL in CSV) and Locust (`_stats_history.csv`)."""
+"""Reads the results of k6 (`--out csv`, `--out json`), JMeter (JTL in CSV), Locust and Gatling."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from difflib import SequenceMatcher
 from functools import lru_cache, partial
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
+from argosy.simulation.inputs.load.counters import Rises, accumulate_rises
 from argosy.simulation.inputs.load.csv_series import CsvSeries
-from argosy.simulation.inputs.load.exports.records import Header, read_json_lines
+from argosy.simulation.inputs.load.exports.records import Header, read_json_lines, split_lines
 from argosy.simulation.inputs.load.exports.request_logs import Request, count_requests
 from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series
 from argosy.simulation.inputs.load.table import is_time_name, read_table
@@ -22,6 +24,10 @@ from argosy.simulation.inputs.values import list_names, quote
 from argosy.simulation.scenario import ScenarioError
 
 K6_JSON_LINE: Final = re.compile(r'^\s*\{.*"type": ?"(Metric|Point)"', re.MULTILINE)
+GATLING_RECORD: Final = re.compile(
+    r'^(?:[^\t\n]*\t[^\t\n]*\t)?"?(?:RUN|USER|REQUEST)"?\t(?:[^\t\n]*\t){0,4}"?[0-9]{13}\b', re.MULTILINE
+)
+"""A line of `simulation.log`. Before Gatling 2.2, the record's type was in the third column."""
 _K6_REQUEST_METRICS: Final = ("http_reqs", "grpc_req_duration")
 """The metrics of which k6 writes one sample for each request."""
 _K6_METRICS: Final = re.compile("|".join((*_K6_REQUEST_METRICS, "http_req_duration", "dropped_iterations")))
@@ -29,6 +35,9 @@ _K6_JSON_NAME: Final = re.compile(r'"metric": ?"([^"]*)"')
 _LOCUST_TOTALS: Final = ("aggregated", "total")
 _LOCUST_WINDOW_S: Final = 6
 """A shorter window would invent spikes, because Locust truncates times to seconds and its workers report every 3s."""
+_LOCUST_LAG_S: Final = 12
+"""How long Requests/s takes to show a change fully. It may not show a spike at the end of a file at all."""
+_LOCUST_MAX_FACTOR: Final = 3
 _TRANSACTION: Final = re.compile(r"Number of samples in transaction : ([0-9]{1,9})")
 _JTL_ROW: Final = re.compile(r"[0-9]{13} [0-9]+ (true|false)")
 _JTL_COLUMNS: Final = (
@@ -167,26 +176,55 @@ def _check_locust_names(file: str, text: str, header: Header) -> None:
 def _read_locust_rate(rate: Series, total: Series | None) -> Samples:
     """Return the slope of the running total around each row, because Requests/s lags by several seconds."""
     samples = rate.read()
-    slopes = _compute_slopes(total.read(), samples.times_s) if total else []
-    # Requests/s averages the same requests over a longer window, so intact totals cannot peak far below it.
-    if slopes and max(slopes) >= 0.75 * max(value or 0 for value in samples.values):
-        note = f"The rate is the rise of Total Request Count over {_LOCUST_WINDOW_S}s, which flattens shorter spikes."
-        samples = replace(samples, values=slopes)
-    else:
-        note = "Total Request Count is missing or too low, so the rate is Requests/s, which lags and flattens spikes."
-    return replace(samples, assumptions=[*samples.assumptions, note])
+    counts = total.read().values if total else ()
+    rows = [row for row, count in enumerate(counts) if count is not None]
+    lags = "so the rate is Requests/s, which lags and flattens spikes."
+    if len({samples.times_s[row] for row in rows}) < 2:
+        return replace(samples, assumptions=[*samples.assumptions, f"Total Request Count is missing, {lags}"])
+    rises = accumulate_rises([samples.times_s[row] for row in rows], [counts[row] or 0 for row in rows])
+    slopes = _compute_slopes(rises)
+    # Requests/s averages the same requests over a longer window, so the two peaks cannot be far apart.
+    reported = max(value or 0 for value in samples.values)
+    is_reported = rises.elapsed_s <= rises.elapsed_s[-1] - _LOCUST_LAG_S
+    limits = np.where(is_reported, _LOCUST_MAX_FACTOR, _LOCUST_MAX_FACTOR**2) * reported
+    if slopes.max() < 0.75 * reported or (reported and (slopes > limits).any()):
+        peaks = f"Total Request Count rises by up to {slopes.max():,.1f}/s, but Requests/s peaks at {reported:,.1f}."
+        note = f"Total Request Count is missing or too {'low' if slopes.max() < reported else 'high'}, {lags}"
+        warning = f"{peaks} The load is Requests/s. Check the file for damaged rows."
+        return replace(samples, assumptions=[*samples.assumptions, note], warnings=[warning])
+    by_row = {rows[at]: float(slope) for at, slope in zip(rises.indexes, slopes, strict=True)}
+    note = f"The rate is the rise of Total Request Count over {_LOCUST_WINDOW_S}s, which flattens shorter spikes."
+    values = [by_row.get(row) for row in range(len(counts))]
+    return replace(samples, values=values, assumptions=[*samples.assumptions, note], warnings=rises.warnings)
 
 
-def _compute_slopes(total: Samples, at_s: Sequence[float]) -> list[float]:
-    """Return a running total's rise per second around each time, or nothing if it has fewer than two values."""
-    known = {time_s: count for time_s, count in zip(total.times_s, total.values, strict=True) if count is not None}
-    if len(known) < 2:
-        return []
-    times_s, counts = np.array(sorted(known.items())).T
-    rises = np.diff(counts, prepend=counts[0])
-    sums = np.cumsum(np.where(rises < 0, counts, rises))  # --reset-stats restarts the total at 0.
-    middles_s = np.clip(at_s, times_s[0], times_s[-1])
-    starts_s = np.maximum(middles_s - _LOCUST_WINDOW_S / 2, times_s[0])
-    ends_s = np.minimum(middles_s + _LOCUST_WINDOW_S / 2, times_s[-1])
-    slopes = (np.interp(ends_s, times_s, sums) - np.interp(starts_s, times_s, sums)) / (ends_s - starts_s)
-    return list(map(float, slopes))
+def _compute_slopes(rises: Rises) -> NDArray[np.float64]:
+    """Return a running total's rise per second around each of its samples."""
+    is_last = np.diff(rises.elapsed_s, append=np.inf) > 0
+    times_s, sums = rises.elapsed_s[is_last], rises.sums[is_last]
+    starts_s = np.maximum(rises.elapsed_s - _LOCUST_WINDOW_S / 2, times_s[0])
+    ends_s = np.minimum(rises.elapsed_s + _LOCUST_WINDOW_S / 2, times_s[-1])
+    return np.asarray((np.interp(ends_s, times_s, sums) - np.interp(starts_s, times_s, sums)) / (ends_s - starts_s))
+
+
+def read_gatling(file: str, text: str, options: LoadFormat) -> list[Series]:
+    """Return the rate of requests, in all and for each name. Other records are skipped."""
+
+    def list_requests() -> Iterator[Request]:
+        for number, line in enumerate(split_lines(text), start=1):
+            cells = [cell.strip(' "') for cell in line.split("\t")]
+            if "REQUEST" not in cells[:3:2]:
+                continue
+            # The columns before the times differ between versions, but the name is always the last of them.
+            start = next((at for at in range(2, len(cells) - 1) if all(map(_is_unix_ms, cells[at : at + 2]))), None)
+            if start is None:
+                raise ScenarioError(
+                    f"{file} line {number}: this request has no times; correct it, or remove the line"
+                )
+            yield Request(number, cells[start], cells[start - 1])
+
+    return count_requests(file, "requests", list_requests(), options, [_ACHIEVED])
+
+
+def _is_unix_ms(cell: str) -> bool:
+    return len(cell) == 13 and cell.isdecimal()

@@ -15,9 +15,9 @@ import numpy as np
 
 from argosy.simulation.inputs.load.dates import read_moment
 from argosy.simulation.inputs.load.exports.records import Header, read_json_lines, split_lines
-from argosy.simulation.inputs.load.series import MAX_SERIES, LoadFormat, Samples, Series
+from argosy.simulation.inputs.load.series import MAX_SERIES, LoadFormat, Samples, Series, split_words
 from argosy.simulation.inputs.load.table import is_time_name
-from argosy.simulation.inputs.load.times import TimeColumn, count_midnights, is_unix_time
+from argosy.simulation.inputs.load.times import ASSUMED_SECONDS, TimeColumn, Times, count_midnights, is_unix_time
 from argosy.simulation.inputs.objects import dig
 from argosy.simulation.inputs.values import MAX_DURATION_S, format_duration, quote
 from argosy.simulation.scenario import ScenarioError
@@ -27,6 +27,7 @@ ACCESS_LOG_TIME: Final = re.compile(r'\[([0-9]{2}/[A-Za-z]{3}/[0-9]{4}):([0-9:]{
 _LONGEST_BIN_S: Final = 10
 _BURST_REQUESTS: Final = 50
 """Fewer requests in a second can be twice the mean by chance."""
+_OFFSET_WORDS: Final = frozenset(("timestamp", "stamp", "ts", "t", "time", "offset"))
 _TARGET_FIELDS: Final = ("workload", "deployment", "service", "app")
 
 
@@ -56,10 +57,11 @@ def count_requests(
     times = TimeColumn(time_name, [each.time for each in requests], locate, options, "point").parse()
     seconds = np.array(count_midnights(times.seconds, locate) if times.base == "clock" else times.seconds)
     offsets_s = np.round(seconds - seconds.min(), 4)
+    doubts = [f"{doubt}."] if (doubt := _doubt_unit(times)) else []
     if offsets_s.max() > MAX_DURATION_S:
         raise ScenarioError(
             f"{locate(int(offsets_s.argmax()))} is more than {MAX_DURATION_S // 86_400} days after the first "
-            "request; keep only the period to simulate"
+            f"request. {doubt or 'Keep only the period to simulate'}"
         )
     # Times without seconds would otherwise put a minute's requests into one second.
     is_by_minute = offsets_s.any() and not (seconds % 60).any()
@@ -84,7 +86,7 @@ def count_requests(
             period_s=bin_s,
             meaning="requests",
             assumptions=[counted, *notes, *times.assumptions],
-            warnings=[flattened] if is_flattened else [],
+            warnings=[*doubts, flattened] if is_flattened else doubts,
         )
 
     parts = defaultdict(list)
@@ -110,12 +112,51 @@ def list_access_log(file: str, text: str) -> Iterator[Request]:
             raise ScenarioError(f"{file} line {number}: {quote(line)} is not a request; remove such lines")
 
 
-def list_json_log(file: str, text: str) -> Iterator[Request]:
-    """Yield a request for each line of JSON. Raises ScenarioError."""
+def read_json_log(file: str, text: str, options: LoadFormat) -> list[Series]:
+    """Return the series of a log in which each line of JSON is a request. Raises ScenarioError."""
+    line, first = next(read_json_lines(file, text))
+    names = [name for name in dig(first, default={}) if is_time_name(name)]
+    is_dated = any(_is_date(str(first[name])) for name in names)
+    offset = "" if is_dated else next((name for name in names if _OFFSET_WORDS & set(split_words(name))), "")
+    if not is_dated and not offset:
+        raise ScenarioError(f"{file} line {line} has no field with the request's time; call that field `timestamp`")
+    requests = list(islice(_list_json_log(file, text, offset), MAX_REQUESTS + 1))
+    if offset:
+        _check_offsets(file, offset, requests, options)
+    return count_requests(file, "requests", requests, options, time_name=offset)
+
+
+def _list_json_log(file: str, text: str, offset_field: str) -> Iterator[Request]:
     for number, value in read_json_lines(file, text):
         fields = dig(value, default={})
-        time = next((str(fields[name]) for name in fields if is_time_name(name) and _is_date(str(fields[name]))), "")
+        dates = (str(fields[name]) for name in fields if is_time_name(name) and _is_date(str(fields[name])))
+        time = str(fields.get(offset_field, "")) if offset_field else next(dates, "")
         yield Request(number, time, next((str(fields[name]) for name in _TARGET_FIELDS if name in fields), ""))
+
+
+def _check_offsets(file: str, name: str, requests: Sequence[Request], options: LoadFormat) -> None:
+    """Raise ScenarioError if a field of a JSON log could hold response times, or offsets in a smaller unit."""
+    cells = [each.time for each in requests]
+    times = TimeColumn(name, cells, lambda index: f"{file} line {requests[index].line}", options, "point").parse()
+    steps_s = np.diff(times.seconds)
+    if min((steps_s < 0).sum(), (steps_s > 0).sum()) > max(1, len(steps_s) / 4):
+        raise ScenarioError(
+            f"{file}: the values of {quote(name)} are in no order, as response times are. Sort the lines if they are "
+            "the requests' times, or else add a field `timestamp`"
+        )
+    if doubt := _doubt_unit(times):
+        raise ScenarioError(f"{file}: {quote(name)} has no unit. {doubt}")
+
+
+def _doubt_unit(times: Times) -> str:
+    """Return a sentence if offsets without a unit are so far apart that they may be milliseconds, or else ''."""
+    span_s = max(times.seconds) - min(times.seconds)
+    if ASSUMED_SECONDS not in times.assumptions or span_s <= len(times.seconds):
+        return ""
+    return (
+        f"As seconds, the times spread {len(times.seconds):,} requests over {format_duration(span_s)}; pass "
+        "`--time-unit ms` or `--time-unit s`"
+    )
 
 
 def read_csv_log(file: str, text: str, headers: Sequence[Header], options: LoadFormat) -> list[Series]:

@@ -66,6 +66,9 @@ def datadog_v2(unit: Any) -> str:
             "",
         ),
         (log("", '192.0.2.1 - - [14/Mar/2026:CLOCK +0000] "GET / HTTP/1.1" 200 5'), ""),
+        (log("RUN\tShop\tshop\t1773478700000\t \t3.9.5", "REQUEST\t\thome\tUNIX100\tUNIX900\tOK\t "), ""),
+        (log("", "USER\tbuy\t1\tSTART\tUNIX000\tUNIX000\nREQUEST\t1\t\thome\tUNIX000\tUNIX900\tKO\tno\nmore"), ""),
+        (log("", "buy\t1\tREQUEST\t\thome\tUNIX000\tUNIX001\tUNIX002\tUNIX003\tOK"), ""),
         (log("TIMESTAMP,In,Out", "2026-03-14 CLOCK.9799600,4808,10"), "requests"),
         (log("time,status", "UNIX,200"), "requests"),
         (log("time,n", "UNIX,1"), "requests"),
@@ -134,6 +137,8 @@ def test_the_total_of_locust_is_not_added_to_its_parts(columns: list[str], rate:
         ('<?xml version="1.0"?>\n<testResults>', "output_format=csv"),
         ("timeStamp,elapsed,label\n", "has no requests"),
         (f"timeStamp,elapsed,label\n{START_S}000,1,a\nsoon,1,a", "line 3: 'soon' is not a time"),
+        (f"REQUEST\t\ta\t{START_S}000\t{START_S}001\tOK\nREQUEST\t\ta\t17", "line 2: this request has no times"),
+        ("\0\0\0\0\x063.13.1\0", "Gatling's binary log"),
         ('{"Datapoints": []}', "no data points"),
         (table("Timestamp,Sum,Unit", "{},{},Count") + "s", "Sum of Count, Sum of Counts"),
         (statistics("Minimum"), "is not a Sum"),
@@ -276,3 +281,26 @@ def test_a_jtl_file_needs_no_header() -> None:
     row = "UNIX000,9,{},200,OK,Users 1-1,text,true,,420,288,1,1,{},9,0,1"
     load = log("", f"{row.format('home', 'http://web/')}\n{row.format('script', 'null')}")
     assert rates_at(build(load=load), 0.5, 1.5, 2.5) == {"web": [3, 0, 2]}
+
+
+def trace(name: str, offsets: list[float]) -> str:
+    return "\n".join(json.dumps({name: offset, "input_length": 7}) for offset in offsets)
+
+
+def test_a_json_log_may_have_offsets_whose_unit_is_known() -> None:
+    offsets = [0.0, 0, 400, 2000, 2900]
+    with pytest.raises(ScenarioError, match="`--time-unit ms`"):
+        build(load=trace("timestamp", offsets), values="requests")
+    for name, unit in (("timestamp", "ms"), ("offset_ms", "")):
+        scenario = build(load=trace(name, offsets), values="requests", time_unit=unit)
+        assert rates_at(scenario, 0.5, 1.5, 2.5) == {"web": [3, 0, 2]}
+
+
+@pytest.mark.parametrize(("name", "problem"), [("time_ms", "in no order"), ("elapsed", "call that field")])
+def test_response_times_are_not_taken_for_offsets(name: str, problem: str) -> None:
+    with pytest.raises(ScenarioError, match=problem):
+        build(load=trace(name, [30, 80, 20, 90, 10, 70]), values="requests")
+
+
+def test_a_sparse_table_of_offsets_may_be_in_milliseconds() -> None:
+    assert "`--time-unit ms`" in notes(build(load="time,n\n0,1\n400,1\n2900,1", values="requests").warnings)

@@ -41,6 +41,7 @@ def matrix(*series: tuple[dict[str, str], list[Any]]) -> str:
         f"Durchsatz März\n\n{CLEAN}".encode("cp1252"),
         f"Exported,2026-03-14\nSource,Grafana\n{CLEAN}",
         f"# It's \"quoted\n```csv\n{CLEAN}```",
+        *(CLEAN.replace("time,web", header) for header in (",0", '"","0"', "Unnamed: 0,0", "created_at,0")),
         "sep=;\ntime;web\n0;100\n300;1.234,5\n600;50",
         "time;web\n0;100\n300;1\xa0234,5\n600;５０",
         "time;web\n0;100\n300;1 234,500\n600;50",
