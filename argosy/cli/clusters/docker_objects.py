@@ -13,7 +13,7 @@ from typing import Any
 
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IPV6
-from argosy.cli.clusters import container_names, kind_program
+from argosy.cli.clusters import container_names, docker_lifecycle, kind_program
 from argosy.cli.clusters.docker_queries import NETWORK_NAME, node_labels
 from argosy.cli.options import enter_cluster, format_error
 from argosy.deploy.lifecycle import cluster_nodes, launch
@@ -29,16 +29,22 @@ def _addresses(config: cluster.ClusterConfig, node: cluster.NodeConfig) -> tuple
     return address, address_in_family(address, IPV6) if IPV6 in config.ip_families else ""
 
 
-def build_container(config: cluster.ClusterConfig, node: cluster.NodeConfig, *, pid: int) -> dict[str, Any]:
+def build_container(
+    config: cluster.ClusterConfig, node: cluster.NodeConfig, *, pid: int, is_paused: bool = False
+) -> dict[str, Any]:
     """Return what `docker inspect` prints for a node. `pid` is its init process on the host, or 0 if it is down."""
     four, six = _addresses(config, node)
     endpoint = {"IPAddress": four, "IPPrefixLen": LAN_PREFIX_BITS, "GlobalIPv6Address": six}
+    status = "exited" if not pid else "paused" if is_paused else "running"
     return {
         "Id": node.name,
         "Name": f"/{node.name}",
-        "State": {"Status": "running" if pid else "exited", "Running": bool(pid), "Pid": pid},
+        "State": {"Status": status, "Running": bool(pid), "Paused": status == "paused", "Pid": pid},
         "Config": {"Hostname": node.name, "Labels": node_labels(node.name)},
-        "NetworkSettings": {"Networks": {NETWORK_NAME: endpoint}},
+        "NetworkSettings": {
+            "Networks": {NETWORK_NAME: endpoint},
+            "Ports": docker_lifecycle.list_ports(config, node.name),
+        },
     }
 
 
@@ -78,8 +84,10 @@ def _describe_clusters() -> dict[str, Any]:
             continue
         running = cluster_nodes.node_pids(layout) if launch.is_running(layout) else {}
         networks[name] = build_network(config, running)
+        paused = docker_lifecycle.list_paused(layout)
         for node in config.nodes:
-            containers[node.name] = build_container(config, node, pid=running.get(node.name, 0))
+            pid = running.get(node.name, 0)
+            containers[node.name] = build_container(config, node, pid=pid, is_paused=node.name in paused)
     return {"networks": networks, "containers": containers}
 
 

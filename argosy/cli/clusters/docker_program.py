@@ -1,7 +1,8 @@
 """The `docker` executable that `argosy kind-shim --docker` writes.
 
 kind's nodes are containers, so scripts prepare them with `docker exec` and `docker cp`. This sends those two commands
-to Argosy if they name one of its nodes, adds nodes to `docker ps` (`docker_queries`), describes them and their
+to Argosy if they name one of its nodes, as it does with `stop` and its like (`docker_node_commands`). It
+adds nodes to `docker ps` (`docker_queries`), describes them and their
 network (`docker_inspect`), tells them about containers on it (`docker_network`), and leaves everything else to the
 real Docker.
 """
@@ -20,7 +21,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, NoReturn
 
-from argosy.cli.clusters import docker_inspect, docker_network
+from argosy.cli.clusters import docker_inspect, docker_network, docker_node_commands
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, select_nodes
 from argosy.cli.clusters.flag_parser import FlagParser
 
@@ -160,6 +161,8 @@ def main(arguments: Sequence[str], *, sudo: bool) -> int:
     words = list(arguments[1:] if arguments and arguments[0] == "container" else arguments)
     if (command := translate(words)) is not None and (cluster := _find_cluster(argosy, command.node)):
         return _run_in_node(argosy, cluster, command)
+    if (code := docker_node_commands.run(words, python, docker, partial(_find_cluster, argosy))) is not None:
+        return code
     if (code := _run_on_objects(arguments, docker, [*python, "argosy.cli.clusters.docker_objects"])) is not None:
         return code
     if docker is not None:

@@ -22,7 +22,7 @@ NETWORK_NAME: Final = "kind"
 def select_nodes(arguments: Sequence[str], read_statuses: Callable[[], Mapping[str, str]]) -> list[str]:
     """Return the nodes to add to the output of `docker ps` with these flags.
 
-    `read_statuses` returns each node's status, which is `running` or `exited`.
+    `read_statuses` returns each node's status, which is `running`, `paused` or `exited`.
     A query without a filter for names or labels gets none, because cleanup scripts remove whatever it prints.
     """
     parser = FlagParser()
@@ -38,7 +38,7 @@ def select_nodes(arguments: Sequence[str], read_statuses: Callable[[], Mapping[s
     others = {each for each in given.filter if not each.startswith(("name=", "status="))}
     statuses = {each.removeprefix("status=") for each in given.filter if each.startswith("status=")}
     if not statuses:  # In Docker, a status filter implies --all.
-        statuses = {"running", "exited"} if given.all else {"running"}
+        statuses = {"running", "paused", *(["exited"] if given.all else [])}
     if not (names or others) or not (given.quiet or given.format.replace(" ", "") in NAME_FORMATS):
         return []
     return [
