@@ -36,6 +36,10 @@ inputs:
     description: Leave out what the file asks for and Argosy lacks; the log names it.
     required: false
     default: "false"
+  strict_version:
+    description: Fail instead of warning if the node image names a Kubernetes version that Argosy does not serve.
+    required: false
+    default: "false"
   registry:
     description: Start a registry on the runner's loopback, from which nodes pull.
     required: false

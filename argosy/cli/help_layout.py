@@ -31,10 +31,11 @@ FLAG_HEADINGS: Final = {
     "Control plane options": "--apiservers --port --advertise-address --virtual-ip --endpoint --tls-san "
     "--audit-policy --scheduler-config",
     "etcd options": "--stores --store-disk --etcd-servers --etcd-ca --etcd-certificate --etcd-key",
-    "Network options": "--node-ip --ip-family --cni --proxy-mode --uplink --segments --publish --ignore-firewall",
+    "Network options": "--node-ip --ip-family --cni --disable-network-policy --proxy-mode --uplink --segments "
+    "--publish --ignore-firewall",
     "Image registry options": "--registry --registries --local-registry --local-registry-port",
     "Add-on options": "--ingress --ingress-port --gateway --snapshots",
-    "kind compatibility options": "--like-kind --image",
+    "kind compatibility options": "--like-kind --image --strict-version",
     "General options": "--flag --wait --help",
 }
 """Shared by `up`, `server` and `join`, so that a flag is under the same heading in each of them."""

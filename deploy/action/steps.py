@@ -45,6 +45,7 @@ MAX_LOG_FILES = 200
 MAX_LOG_BYTES = 1 << 16
 WRAPPER_SCRIPT = """#!/bin/sh
 exec {sudo}env PATH="$PATH" ARGOSY_KUBECONFIG="${{ARGOSY_KUBECONFIG:-${{KUBECONFIG%%:*}}}}" \\
+  GITHUB_ACTIONS="$GITHUB_ACTIONS" ARGOSY_STRICT_VERSION="$ARGOSY_STRICT_VERSION" \\
   ${{ARGOSY_CLUSTER:+ARGOSY_CLUSTER="$ARGOSY_CLUSTER"}} {argosy} "$@"
 """
 """The `argosy` script for later steps. Like `kind`, it needs no sudo, and it honours the step's environment."""
@@ -118,6 +119,8 @@ def up_flags() -> list[str]:
         flags.append("--like-kind")
     if get_boolean_input("skip_unsupported"):
         flags.append("--skip-unsupported")
+    if get_boolean_input("strict_version"):
+        flags.append("--strict-version")
     if get_boolean_input("registry"):
         port = get_input("registry_port")
         flags += [f"--local-registry-port={port}", f"--registry={registry_name()}:{port}=http://localhost:{port}"]

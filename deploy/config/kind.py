@@ -285,7 +285,7 @@ class _Reader:
 
     def _image(self, path: FieldPath, image: str) -> None:
         warning = node_image.describe_mismatch(image, self._version)
-        if warning and not any("whatever image" in note for note in self._found.notes):
+        if warning and not any(map(node_image.is_mismatch, self._found.notes)):
             self._found.add_note(path, warning)
 
     def _mounts(self, node: dict[str, Any]) -> tuple[Mount, ...]:

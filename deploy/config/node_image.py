@@ -57,6 +57,11 @@ def select_version(version: str, image: str) -> str:
     return image and (image_version(image) or versions.DEFAULT_VERSION)
 
 
+def is_mismatch(note: str) -> bool:
+    """Return whether a note holds a warning from `describe_mismatch`."""
+    return "whatever image is named" in note
+
+
 def describe_mismatch(image: str, version: str) -> str:
     """Return a warning if a cluster of this version is not what the image names, or else an empty string."""
     if image_version(image) == version:

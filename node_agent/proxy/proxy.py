@@ -69,6 +69,9 @@ class Config:
     cni: str = option(
         "auto", help="auto: tunnel to other subnets; vxlan: tunnel to all nodes; none: no routes or network policies"
     )
+    network_policy: bool = option(True, help="enforce NetworkPolicies")
+    components_file: str = option("", help="file that says if a user has replaced kube-proxy or kindnet; empty: none")
+    cni_conf_dir: str = option("/etc/cni/net.d", help="where the kubelet writes the CNI configuration")
     own_machine: bool = option(False, help="the node and the control planes are separate machines")
     service_cidr: tuple[str, ...] = option(
         (), help="Service CIDRs, one per IP family, for a machine's masquerade table"

@@ -151,6 +151,11 @@ def _check_immutable_flags(existing: ClusterConfig, options: UpOptions) -> None:
         cidrs.compare_ip_family(existing, options.ip_family),
         ("--upstream-timing", options.upstream_timing, existing.upstream_timing),
         ("--cni", bool(options.cni), options.cni == existing.cni),
+        (
+            "--disable-network-policy",
+            options.disable_network_policy,
+            flag_values.NO_NETWORK_POLICY_FLAG in existing.flags.get("proxy", ()),
+        ),
         ("--segments", options.segments is not None, options.segments == existing.segments),
         ("--uplink", options.uplink is not None, options.uplink == existing.uplink),
         ("--flag", bool(options.flag), has_flags(existing, process_flags.parse_process_flags(options.flag or []))),

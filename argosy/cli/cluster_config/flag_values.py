@@ -20,6 +20,7 @@ CNI_HELP = (
     "Pod network: auto (direct routes, with VXLAN between subnets), vxlan (always use VXLAN) or none"
     " (install your own CNI plugin). [default: auto]"
 )
+NO_NETWORK_POLICY_FLAG = "--no-network-policy"
 PROXY_MODE_HELP = "kube-proxy mode: iptables, nftables, ipvs, or none to run your own Service proxy."
 UpstreamTimingOption = Annotated[
     bool,

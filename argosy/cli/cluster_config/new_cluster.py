@@ -91,7 +91,8 @@ def _process_flags(options: UpOptions, file_settings: FileSettings) -> dict[str,
     from argosy.objects.storage import RANCHER_PROVISIONER
 
     like_kind = [f"apiserver:--local-path-provisioner={RANCHER_PROVISIONER}"] if file_settings.storage_class else []
-    return process_flags.parse_process_flags([*like_kind, *(options.flag or [])])
+    policy = [f"proxy:{flag_values.NO_NETWORK_POLICY_FLAG}"] if options.disable_network_policy else []
+    return process_flags.parse_process_flags([*like_kind, *policy, *(options.flag or [])])
 
 
 def _check_flag_targets(config: ClusterConfig) -> None:

@@ -81,6 +81,10 @@ class UpOptions:
     ] = ""
     proxy_mode: Annotated[str, typer.Option(help=flag_values.PROXY_MODE_HELP)] = ""
     cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
+    disable_network_policy: Annotated[
+        bool,
+        typer.Option("--disable-network-policy", help="Do not enforce NetworkPolicies, to test another enforcer."),
+    ] = False
     segments: Annotated[
         int | None, typer.Option(help="Number of routed subnets to spread the nodes over, round-robin. [default: 1]")
     ] = None
@@ -146,6 +150,14 @@ class UpOptions:
         str,
         typer.Option(help="kind's node image, whose tag selects the Kubernetes version."),
     ] = ""
+    strict_version: Annotated[
+        bool,
+        typer.Option(
+            "--strict-version",
+            envvar="ARGOSY_STRICT_VERSION",
+            help="Fail instead of warning if a node image names a version that the cluster would not have.",
+        ),
+    ] = False
     wait: WaitOption = ""
     kubeconfig: KubeconfigOption = ""
     skip_unsupported: Annotated[

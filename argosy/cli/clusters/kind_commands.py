@@ -13,8 +13,9 @@ from typing import Final
 from argosy.cli.clusters.flag_parser import FlagParser
 from argosy.cli.options import program_name
 
+OWN_CREATE_FLAGS: Final = ("--skip-unsupported", "--strict-version", "--disable-network-policy")
 FLAGS: Final = {
-    "create cluster": ("--config", "--image", "--wait", "--kubeconfig", "--retain", "--skip-unsupported"),
+    "create cluster": ("--config", "--image", "--wait", "--kubeconfig", "--retain", *OWN_CREATE_FLAGS),
     "delete cluster": ("--kubeconfig",),
     "delete clusters": ("--kubeconfig", "--all"),
     "get clusters": (),
@@ -25,8 +26,8 @@ FLAGS: Final = {
     "load docker-image": ("--nodes",),
     "load image-archive": ("--nodes",),
 }
-"""The flags of each kind command besides --name, --quiet and --verbosity. --skip-unsupported and --adopt are ours."""
-_SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters", "--quiet", "--skip-unsupported", "--adopt")
+"""The flags of each kind command besides --name, --quiet and --verbosity. --adopt is Argosy's own."""
+_SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters", "--quiet", "--adopt", *OWN_CREATE_FLAGS)
 _WITH_ARGUMENTS: Final = ("delete clusters", "export logs", "load docker-image", "load image-archive")
 KIND_VERBS: Final = frozenset(command.split()[0] for command in FLAGS) - {"export"}
 """The verbs that only kind has."""

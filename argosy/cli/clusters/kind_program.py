@@ -101,6 +101,8 @@ def _create_cluster(given: Namespace) -> None:
         given.name = name = given.name or DEFAULT_NAME
         if name in cluster.list_clusters():
             raise UserError(f'failed to create cluster: node(s) already exist for a cluster with the name "{name}"')
+        flags += ["--strict-version"] if given.strict_version else []
+        flags += ["--disable-network-policy"] if given.disable_network_policy else []
         flags += [f"--image={image}" for image in given.image[-1:] if image]
         flags += [f"--wait={wait}" for wait in given.wait[-1:] if not re.fullmatch(r"0[smh]?", wait)]
         if os.environ.get(NETWORK_VARIABLE, "") not in ("", NETWORK_NAME):
@@ -110,7 +112,8 @@ def _create_cluster(given: Namespace) -> None:
         try:
             hidden = _run_argosy(given, "up", f"--name={name}", *flags).decode(errors="replace")
             # Even a quiet run must say if the cluster differs from the one that was requested.
-            sys.stderr.writelines(line for line in hidden.splitlines(keepends=True) if line.startswith("Note: "))
+            lines = hidden.splitlines(keepends=True)
+            sys.stderr.writelines(line for line in lines if line.startswith(("Note: ", "::warning::")))
         except UserError:
             # A marker that exists already belongs to a concurrent command, which created the cluster first.
             if not given.retain and not marker.exists():

@@ -78,6 +78,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
     has_version_flags = bool(options.kubernetes_version or options.feature_gates)
     options = _apply_image(options)
     file_settings = _load_file_settings(options)
+    _check_versions(options, file_settings.notes)
     options = changes.merge_file_options(
         replace(options, name=options.name or file_settings.name or DEFAULT_NAME), file_settings
     )
@@ -199,8 +200,30 @@ def _apply_image(options: UpOptions) -> UpOptions:
 
     version = node_image.select_version(options.kubernetes_version, options.image)
     if note := node_image.describe_mismatch(options.image, version):
-        print(f"Note: --image {note}.")
+        _check_versions(options, [f"--image {note}"])
+        _print_note(f"--image {note}")
     return replace(options, kubernetes_version=version)
+
+
+def _check_versions(options: UpOptions, notes: Sequence[str]) -> None:
+    """Raise ValueError with `--strict-version` if a note says that a node image's version is not served."""
+    if options.strict_version:
+        from argosy.deploy.config import node_image
+
+        if note := next(filter(node_image.is_mismatch, notes), ""):
+            raise ValueError(f"--strict-version: {note}; name such an image, or drop the option")
+
+
+def _print_note(note: str) -> None:
+    """Print a note. In GitHub Actions, one about the Kubernetes version is an annotation."""
+    from argosy.deploy.config import node_image
+
+    if os.environ.get("GITHUB_ACTIONS") == "true" and node_image.is_mismatch(note):
+        from argosy.deploy.action.steps import escape_command_data
+
+        print(f"::warning::{escape_command_data(note)}.")
+    else:
+        print(f"Note: {note}.")
 
 
 def _ensure_storage_class(layout: Layout, config: ClusterConfig, name: str) -> None:
@@ -226,7 +249,7 @@ def _print_notes(file_settings: FileSettings) -> None:
 
     unreachable = "points to loopback, which nodes cannot reach, so they pull images without the proxy"
     for note in (*file_settings.notes, *(f"{name} {unreachable}" for name in containerd.unreachable_proxies())):
-        print(f"Note: {note}.")
+        _print_note(note)
 
 
 def _up_api_only(

@@ -33,6 +33,7 @@ API_ONLY_FLAGS: Final = {
     "audit_policy",
     "scheduler_config",
     "image",
+    "strict_version",
     "wait",
     "kubeconfig",
 }

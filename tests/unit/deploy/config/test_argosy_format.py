@@ -19,6 +19,7 @@ PAGE = ROOT / "docs/reference/configuration.md"
 COMMAND_ONLY_FLAGS = {
     "--like-kind",
     "--image",
+    "--strict-version",
     "--wait",
     "--kubeconfig",
     "--config",

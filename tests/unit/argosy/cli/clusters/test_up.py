@@ -410,3 +410,23 @@ def test_ip_family_must_be_valid_and_supported_by_the_kernel(up: Up, monkeypatch
     monkeypatch.setattr(machine_network, "has_ipv6", lambda: False)
     with pytest.raises(preflight.PreflightError, match="this kernel has no IPv6"):
         up("--ip-family dual")
+
+
+def test_a_version_that_is_not_served_is_a_note_an_annotation_or_an_error(
+    up: Up, configured: Callable[..., str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    image = "kindest/node:v1.25.3"
+    file = configured(f"kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: [{{image: '{image}'}}]\n")
+    for flags in (f"--image {image}", file):
+        with pytest.raises(ValueError, match=f"--strict-version: .*{image}"):
+            up(f"{flags} --strict-version")
+    assert up("--image kindest/node:v1.34.0 --strict-version").kubernetes_version == "1.34"
+    for in_actions, prefix in (("", "Note: "), ("true", "::warning::")):
+        monkeypatch.setenv("GITHUB_ACTIONS", in_actions)
+        for flags in (f"--image {image}", file):
+            printed = CliRunner().invoke(build_app(["up"]), ["up", "--name", "unit", *flags.split()]).stdout
+            assert [line.startswith(prefix) for line in printed.splitlines() if image in line] == [True]
+
+
+def test_network_policy_can_be_disabled(up: Up) -> None:
+    assert up("--disable-network-policy").flags["proxy"] == ["--no-network-policy"]
