@@ -53,12 +53,30 @@ class Service:
     """If nonzero, a graceful shutdown first sends the service SIGPWR and waits this long for it to exit."""
     environment: dict[str, str] = field(default_factory=dict)
     """Variables added to the environment that all services share."""
+    stop_file: str = ""
+    """A file that `systemctl stop` creates to keep the service from starting."""
+    config_files: dict[str, str] = field(default_factory=dict)
+    """The files that users may edit, with their generated contents."""
+    drop_in_dir: str = ""
+    launcher: list[str] = field(default_factory=list)
+    """The command line that applies the edits and drop-in files, and then executes the service."""
     pid: int = 0
     started_s: float = 0.0
     due_s: float = 0.0
     backoff_s: float = INITIAL_BACKOFF_S
     restarts: int = 0
     exit: str = ""
+
+    def is_edited(self) -> bool:
+        """Return whether a user has changed the service's configuration files."""
+        with contextlib.suppress(OSError):
+            if os.listdir(self.drop_in_dir):
+                return True
+        for path, text in self.config_files.items():
+            with contextlib.suppress(OSError), open(path, "rb") as file:
+                if file.read() != text.encode():
+                    return True
+        return False
 
     def to_status(self) -> dict[str, object]:
         """Return the supervised process's name, PID, restart count and last exit, for the node's status file."""
@@ -131,13 +149,14 @@ class Init:
         for service in self.services:
             if service.pid or service.due_s > now:
                 continue
-            held = bool(service.hold) and os.path.exists(service.hold)
+            held = os.path.exists(service.hold) or os.path.exists(service.stop_file)
             if held or (service.after and not os.path.exists(service.after)):
                 waiting = True
                 continue
             service.started_s = now
             try:
                 service.pid = self._spawn(service)
+                _log(f"{service.name} started")
             except OSError as error:
                 self._ended(service, f"a failed start ({error})")
             self._report()
@@ -146,15 +165,17 @@ class Init:
     def _spawn(self, service: Service) -> int:
         """Start a service and return its pid. Raises OSError."""
         with open_process_log(service.log, 0o640) as output:
+            if service.is_edited():
+                return self._execute(service, service.launcher, output.fileno())
             if self.fork_services and not service.restarts and "-m" in service.arguments:
                 return self._fork(service, output.fileno())
-            return self._execute(service, output.fileno())
+            return self._execute(service, service.arguments, output.fileno())
 
-    def _execute(self, service: Service, log: int) -> int:
+    def _execute(self, service: Service, arguments: list[str], log: int) -> int:
         spawn = functools.partial(
             os.posix_spawn,
-            service.arguments[0],
-            service.arguments,
+            arguments[0],
+            arguments,
             {**self.environment, **service.environment},
             file_actions=[
                 (os.POSIX_SPAWN_OPEN, 0, "/dev/null", os.O_RDONLY, 0),
@@ -207,7 +228,7 @@ class Init:
         service.pid = 0
         service.exit = how
         service.restarts += 1
-        if now - service.started_s >= BACKOFF_RESET_AFTER_S:
+        if now - service.started_s >= BACKOFF_RESET_AFTER_S or os.path.exists(service.stop_file):
             service.backoff_s = INITIAL_BACKOFF_S
         service.due_s = now + service.backoff_s
         service.backoff_s = min(service.backoff_s * 2, MAX_BACKOFF_S)

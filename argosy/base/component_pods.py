@@ -10,6 +10,7 @@ capacity. They cannot be left unbound, because upstream's scheduling tests wait 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from enum import StrEnum
 from typing import Any, Final
 
 NAMESPACE: Final = "kube-system"
@@ -23,12 +24,28 @@ DNS_NAME: Final = "coredns"
 """The name of the DNS server's Deployment and container."""
 PROXY_NAME: Final = "kube-proxy"
 CNI_NAME: Final = "kindnet"
+CNI_CONTAINER_NAME: Final = "kindnet-cni"
 WORKLOAD_KINDS: Final = {DNS_NAME: "Deployment", PROXY_NAME: "DaemonSet", CNI_NAME: "DaemonSet"}
 """The components that have a workload. The others are static pods upstream."""
 RESTARTED_AT_ANNOTATION: Final = "kubectl.kubernetes.io/restartedAt"
 NODE_LOST_REASON: Final = "NodeLost"
 """The reason of a pod's Ready condition if the process's whole node or machine is down."""
 SUPERVISOR_USER: Final = "system:argosy-supervisor"
+REPLACEABLE_ANNOTATION: Final = "argosy.dev/replaceable"
+"""Marks a workload whose process steps aside for a user's. That is so in a cluster on one machine."""
+
+
+class WorkloadState(StrEnum):
+    """What a user has done with a component's workload."""
+
+    BUILT_IN = "built-in"
+    OTHER_IMAGE = "other-image"
+    DELETED = "deleted"
+
+
+def list_replaced(states: Mapping[str, WorkloadState]) -> set[str]:
+    """Return the components that have stepped aside, given the states of their workloads."""
+    return {name for name, state in states.items() if state is not WorkloadState.BUILT_IN}
 
 
 def image_name(component: str) -> str:
@@ -63,6 +80,12 @@ def machine_address(pod: Mapping[str, Any]) -> str:
 
 def component_name(pod: Mapping[str, Any]) -> str:
     """Return the upstream name of a component pod's program, which is also that of its workload if it has one."""
+    name = container_name(pod)
+    return CNI_NAME if name == CNI_CONTAINER_NAME else name
+
+
+def container_name(pod: Mapping[str, Any]) -> str:
+    """Return the name of a component pod's only container."""
     return str(pod["spec"]["containers"][0]["name"])
 
 

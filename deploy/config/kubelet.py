@@ -100,7 +100,7 @@ _OWN_VALUES: Final[dict[str, object]] = {
     "singleProcessOOMKill": False,
 }
 """The fields that cannot be changed, with the value that describes what Argosy's kubelet does."""
-_DURATION_FLAGS: Final = {
+DURATION_FLAGS: Final = {
     "evictionPressureTransitionPeriod": "pressure-transition-s",
     "imageMinimumGCAge": "minimum-image-ttl-s",
     "syncFrequency": "sync-frequency",
@@ -155,6 +155,11 @@ class NodePatch:
     feature_gates: list[features.SettingList] = field(default_factory=list)
 
 
+def has_flag(key: str) -> bool:
+    """Return whether a KubeletConfiguration field changes a flag of Argosy's kubelet."""
+    return key in FLAG_BY_FIELD or key in DURATION_FLAGS
+
+
 def flags_from_document(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the flags and warnings for a KubeletConfiguration file. Raises ConfigFileError if it is invalid."""
     report = ValidationReport(document)
@@ -190,7 +195,7 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
         if key == "nodeStatusUpdateFrequency" and body.get("nodeStatusReportFrequency") in _UNSET_DURATIONS:
             # As upstream, it is then the report frequency too. Its own flag reports an invalid value.
             with contextlib.suppress(ValueError):
-                _apply_duration(_DURATION_FLAGS["nodeStatusReportFrequency"], format_scalar(value or "0s"), node)
+                _apply_duration(DURATION_FLAGS["nodeStatusReportFrequency"], format_scalar(value or "0s"), node)
         if key == "nodeLeaseDurationSeconds" and value == 0:
             continue
         if key in _TUNING_FIELDS.split() or key == "metadata":
@@ -198,8 +203,8 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
         elif key in _OWN_VALUES:
             if value is not None and value != _OWN_VALUES[key]:
                 report.add_unsupported(here, f"Argosy supports only the value {format_scalar(_OWN_VALUES[key])}")
-        elif key in _DURATION_FLAGS:
-            apply_flag(report, here, _DURATION_FLAGS[key], format_scalar(value or "0s"), node)
+        elif key in DURATION_FLAGS:
+            apply_flag(report, here, DURATION_FLAGS[key], format_scalar(value or "0s"), node)
         elif key == "containerLogMaxSize":
             apply_flag(report, here, "container-log-max-size", format_scalar(value or "10Mi"), node)
         elif key not in FLAG_BY_FIELD:
@@ -266,10 +271,10 @@ def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str,
             node.feature_gates.append(features.SettingList(path, value))
         elif name == "container-log-max-size":
             node.flags.append(f"--container-log-max-bytes={_parse_log_size(value)}")
-        elif name in _DURATION_FLAGS.values():
+        elif name in DURATION_FLAGS.values():
             _apply_duration(name, value, node)
         elif name == "node-status-update-frequency":
-            _apply_duration(_DURATION_FLAGS["nodeStatusUpdateFrequency"], value, node)
+            _apply_duration(DURATION_FLAGS["nodeStatusUpdateFrequency"], value, node)
         elif name in (*FLAG_BY_FIELD.values(), *FLAGS_WITHOUT_FIELD):
             node.flags.append(f"--{name}={value}")
         elif name in _TUNING_FLAGS.split():

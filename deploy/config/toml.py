@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -12,15 +13,18 @@ def quote_string(value: str) -> str:
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
+def _key(key: str) -> str:
+    """Quote a key only if TOML requires it, because scripts match the usual spelling with sed."""
+    return key if re.fullmatch(r"[A-Za-z0-9_-]+", key) else quote_string(key)
+
+
 def dumps(tree: Mapping[str, Any], above: tuple[str, ...] = ()) -> str:
     """Serialize nested mappings as TOML, writing each table's values before its subtables.
 
     `above` holds the keys that lead to `tree` if it is itself a subtable.
     """
-    values = [
-        f"{quote_string(key)} = {_value(item)}\n" for key, item in tree.items() if not isinstance(item, Mapping)
-    ]
-    head = f"[{'.'.join(map(quote_string, above))}]\n" if above and (values or not tree) else ""
+    values = [f"{_key(key)} = {_value(item)}\n" for key, item in tree.items() if not isinstance(item, Mapping)]
+    head = f"[{'.'.join(map(_key, above))}]\n" if above and (values or not tree) else ""
     tables = [dumps(item, (*above, key)) for key, item in tree.items() if isinstance(item, Mapping)]
     return head + "".join(values) + "".join(tables)
 
@@ -31,5 +35,5 @@ def _value(value: Any) -> str:
     if isinstance(value, list | tuple):
         return f"[{', '.join(map(_value, value))}]"
     if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{quote_string(key)} = {_value(item)}" for key, item in value.items()) + "}"
+        return "{" + ", ".join(f"{_key(key)} = {_value(item)}" for key, item in value.items()) + "}"
     return quote_string(value) if isinstance(value, str) else str(value)

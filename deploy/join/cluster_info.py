@@ -12,11 +12,11 @@ import json
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy import versions
+from argosy import versions, yaml_io
 from argosy.base.errors import UserError
 from argosy.deploy.join.tokens import BOOTSTRAP_GROUP
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import SERVICE_CIDR
+from argosy.deploy.spec.layout import API_PORT, SERVICE_CIDR
 from argosy.objects.types import JsonObject
 from argosy.versions import releases
 
@@ -127,9 +127,13 @@ def parse_config_map(obj: JsonObject) -> ClusterInfo:
 
 
 def build_kubeadm_config(config: ClusterConfig) -> ResourceObject:
-    """Return the `kubeadm-config` ConfigMap, from whose lines Calico and its operator read the pod CIDR."""
+    """Return the `kubeadm-config` ConfigMap, from whose lines Calico and scripts for kind read the CIDRs."""
+    planes = [node.name for node in config.nodes if node.is_control_plane and config.is_on_lan]
+    endpoint = f"controlPlaneEndpoint: {planes[0]}:{API_PORT}\n" if planes else ""
+    name = yaml_io.dump({"clusterName": config.name}).decode()
     text = (
-        "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n"
+        f"apiVersion: kubeadm.k8s.io/v1beta4\n{name}{endpoint}kind: ClusterConfiguration\n"
+        f"kubernetesVersion: v{config.kubernetes_version}.0\nnetworking:\n"
         f"  dnsDomain: {config.cluster_domain}\n"
         f"  podSubnet: {config.cluster_cidr}\n"
         f"  serviceSubnet: {config.service_cidr}\n"

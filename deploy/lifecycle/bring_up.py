@@ -17,6 +17,7 @@ from typing import Final, TypeVar
 import orjson
 
 from argosy import client as sdk
+from argosy.base import component_pods
 from argosy.base.errors import UserError
 from argosy.base.ip_families import ip_family, join_host_port
 from argosy.base.well_known import OLD_KUBELETS_ROLE, REAL_NODES_SELECTOR
@@ -27,7 +28,7 @@ from argosy.deploy.join.cluster_info import ClusterInfo, ResourceObject
 from argosy.deploy.lifecycle import addon_crds, gateway_api, registry_hosting
 from argosy.deploy.linux import time_limits
 from argosy.deploy.network.network import build_topology
-from argosy.deploy.spec import addon_objects
+from argosy.deploy.spec import addon_objects, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, HOLLOW_LABEL, Layout
 from argosy.deploy.spec.topology import DnsLocation
@@ -245,7 +246,9 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
     """Create the built-in objects for DNS and the add-ons, and those that joining machines need."""
     topology = build_topology(layout, config)
     wanted = build_dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
-    if topology.dns is not None:
+    if component_pods.DNS_NAME in component_pods.list_replaced(replaced_components.load_states(layout)):
+        wanted = []
+    elif topology.dns is not None:
         corefile = config_maps.default_config_map(config.cluster_domain, upstream_ttl=config.upstream_timing)
         wanted.append(("", "v1", "configmaps", corefile))
     ca_pem = await asyncio.to_thread(Path(f"{layout.pki_dir}/ca.crt").read_text, "ascii")
@@ -262,7 +265,7 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
                     [item.ips[at] for item in topology.control_planes], clients, at
                 )
             )
-    if not config.has_builtin_cni:
+    if not config.has_builtin_cni or any(node.is_control_plane for node in config.nodes):
         wanted.append(cluster_info.build_kubeadm_config(config))
     wanted += cluster_info.build_public_access() if config.is_on_lan else cluster_info.build_rbac_objects()
     making = []

@@ -13,6 +13,7 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.linux import cgroups, programs
 from argosy.deploy.nodes.node import CRICTL_PATH
+from argosy.deploy.nodes.units.files import ADMIN_KUBECONFIG_PATH
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 
@@ -35,7 +36,8 @@ def exec_in_node(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
             file.write("0")
     for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores these, and exec would inherit that
         signal.signal(ignored, signal.SIG_DFL)
-    os.execvpe(line[0], line, _environment())  # noqa: S606
+    admin = {"KUBECONFIG": ADMIN_KUBECONFIG_PATH} if require_config(layout).get_node(node).is_control_plane else {}
+    os.execvpe(line[0], line, _environment() | admin)  # noqa: S606
 
 
 def run_in_node(layout: Layout, node: str, command: Sequence[str], stdin: bytes = b"") -> bytes:

@@ -18,6 +18,7 @@ from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
+from argosy.deploy.nodes.units.files import GENERATED_DIR
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout
 
@@ -55,6 +56,8 @@ def _renew_node(pid: int, files: dict[str, str], mounts: Sequence[Mount]) -> Non
         write_private(mark, "")
     for path, text in files.items():
         write_private(root + path, text)
+    if os.path.exists(copy := root + GENERATED_DIR + containerd.CONFIG_PATH):
+        write_private(copy, files[containerd.CONFIG_PATH])
     if not os.path.exists(mark):
         return
     outer = map_to_host_pids(pid)

@@ -72,6 +72,8 @@ BootSpec = dict[str, Any]
 - `covers`: private directories as (node path, host directory with the initial contents, or empty).
 - `files`, `private`, `executable`: the contents to write at each boot by path, and the paths that only root may read
   or run.
+- `editable`: the files that keep a user's edits, each with the path of a copy of what was last generated.
+- `optional`: the files that the node boots without if they cannot be written.
 - `hostname`, `init`, `environment`: the host name, command line and environment of PID 1.
 """
 
@@ -509,6 +511,21 @@ def switch_root(root: str) -> None:
     os.rmdir("/run/.old")
 
 
+def write_files(spec: BootSpec, root: str) -> None:
+    """Write the generated files. An editable one is kept, unless it is empty or its generated text has changed."""
+    for path, text in spec["files"].items():
+        target = os.path.join(root + resolve_in_root(root, os.path.dirname(path)), os.path.basename(path))
+        with contextlib.suppress(OSError, KeyError), open(root + spec["editable"][path], "rb") as file:
+            if file.read() == text.encode() and os.path.getsize(target):
+                continue
+        with contextlib.suppress(*[OSError] if path in spec.get("optional", ()) else ()):
+            os.makedirs(os.path.dirname(target), exist_ok=True)
+            if os.path.islink(target):
+                os.unlink(target)
+            mode = 0o600 if path in spec.get("private", ()) else 0o644
+            write_in_place(target, text, 0o700 if path in spec.get("executable", ()) else mode)
+
+
 def become_init(spec: BootSpec) -> None:
     """Prepare this process to be the node's PID 1, doing everything except starting its program."""
     # Block signals until PID 1 is ready, because the kernel drops those that it neither blocks nor handles.
@@ -521,13 +538,7 @@ def become_init(spec: BootSpec) -> None:
         mount_on_host_root(spec)
     else:
         root = build_root(spec)
-    for path, text in spec["files"].items():
-        target = os.path.join(root + resolve_in_root(root, os.path.dirname(path)), os.path.basename(path))
-        os.makedirs(os.path.dirname(target), exist_ok=True)
-        if os.path.islink(target):
-            os.unlink(target)
-        mode = 0o600 if path in spec.get("private", ()) else 0o644
-        write_in_place(target, text, 0o700 if path in spec.get("executable", ()) else mode)
+    write_files(spec, root)
     if root:
         switch_root(root)
     # Shared propagation lets containers see the node's mounts.

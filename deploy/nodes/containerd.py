@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import shlex
 import tomllib
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import urlsplit
 
@@ -33,8 +33,9 @@ CRUN_WRAPPER_PATH: Final = "/etc/argosy/crun-without-cgroups"
 """The script that runs crun in a node without cgroups, because containerd cannot pass it the flag for that."""
 CNI_CONF_DIR: Final = "/etc/cni/net.d"
 THIRD_PARTY_CNI_BIN_DIR: Final = "/opt/cni/bin"
-"""The directory in which the DaemonSets of CNI plugins install their binaries."""
+"""The directory in which containerd finds CNI plugins, and in which DaemonSets install their own."""
 CNI_BIN_DIRS: Final = ("/usr/lib/cni", THIRD_PARTY_CNI_BIN_DIR, "/usr/libexec/cni")
+BUILTIN_CNI_PLUGINS: Final = ("bridge", "host-local", "loopback", "portmap", "bandwidth")
 
 _UNUSED = (
     "io.containerd.snapshotter.v1.aufs",
@@ -88,12 +89,19 @@ def cni_bin_dir() -> str:
     return next((folder for folder in CNI_BIN_DIRS if os.path.exists(f"{folder}/bridge")), CNI_BIN_DIRS[0])
 
 
-def third_party_cni_dirs() -> list[tuple[str, str]]:
-    """Return the private directories that a node needs for a third-party CNI, as (path in the node, host directory).
+def private_cni_dirs(config: ClusterConfig) -> list[tuple[str, str]]:
+    """Return a node's private directories for CNI plugins, as (path in the node, host directory).
 
     The host directory provides the initial contents, and is an empty string for a directory that starts empty.
     """
-    return [(CNI_CONF_DIR, ""), (THIRD_PARTY_CNI_BIN_DIR, cni_bin_dir())]
+    return [*([] if config.has_builtin_cni else [(CNI_CONF_DIR, "")]), (THIRD_PARTY_CNI_BIN_DIR, cni_bin_dir())]
+
+
+def _hides_builtin_plugins(mount: Mount) -> bool:
+    """Return whether an extra mount replaces /opt/cni/bin with a directory that lacks the built-in network's."""
+    below = os.path.relpath(THIRD_PARTY_CNI_BIN_DIR, mount.target)
+    paths = [os.path.join(mount.source, below, name) for name in BUILTIN_CNI_PLUGINS]
+    return not below.startswith("..") and not all(map(os.path.exists, paths))
 
 
 def render_config(*, default_runtime: str, cni_bin: str) -> str:
@@ -174,9 +182,9 @@ def _is_on_loopback(url: str) -> bool:
     return is_loopback(urlsplit(url if "://" in url else f"http://{url}").hostname or "")
 
 
-def build_config_files(layout: Layout, config: ClusterConfig, mounts: Iterable[Mount] = ()) -> dict[str, str]:
+def build_config_files(layout: Layout, config: ClusterConfig, mounts: Sequence[Mount] = ()) -> dict[str, str]:
     """Return containerd's configuration and registry files for a node with these mounts, by path."""
-    text = _config(config)
+    text = _config(config, mounts)
     saved = registry_hosts.load(layout)
     result = registry_files(saved, config)
     if saved["auth"] and containerd_version() >= registry_passwords.AUTH_HEADERS_MIN_CONTAINERD:
@@ -211,10 +219,11 @@ def registry_files(saved: Mapping[str, Any], config: ClusterConfig) -> dict[str,
     return result
 
 
-def _config(config_: ClusterConfig) -> str:
+def _config(config_: ClusterConfig, mounts: Sequence[Mount]) -> str:
+    is_hidden = config_.has_builtin_cni and any(map(_hides_builtin_plugins, mounts))
     text = render_config(
         default_runtime=default_oci_runtime(),
-        cni_bin=cni_bin_dir() if config_.has_builtin_cni else THIRD_PARTY_CNI_BIN_DIR,
+        cni_bin=cni_bin_dir() if is_hidden else THIRD_PARTY_CNI_BIN_DIR,
     )
     if is_in_rootless_cluster():
         # Only the host's root can load AppArmor profiles.

@@ -12,7 +12,6 @@ import importlib.util
 import json
 import os
 import re
-import shlex
 import subprocess
 import sys
 from collections.abc import Callable
@@ -32,7 +31,8 @@ from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd, disks, loop_devices
 from argosy.deploy.nodes.boot import OWN_DIRS
-from argosy.deploy.spec import node_stop
+from argosy.deploy.nodes.units import files as unit_files
+from argosy.deploy.spec import node_stop, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
 from argosy.deploy.spec.topology import NodeLocation, Topology
@@ -50,7 +50,8 @@ NODE_LOG_DIR: Final = "/var/log/argosy"
 NETWORK_PROBLEM_FLAGS: Final = ("--network-problem-file", "/run/argosy/network-problem")
 """The flag for the file in which the proxy reports a network problem to the kubelet."""
 NODE_FAULT_CONTROLS_DIR: Final = "/run/argosy/controls"
-SERVICES_FILE: Final = "/etc/argosy/services.json"
+SERVICES_FILE: Final = unit_files.SERVICES_FILE
+NODE_COMPONENTS_FILE: Final = f"{NODE_FAULT_CONTROLS_DIR}/{replaced_components.FILE_NAME}"
 SANDBOX_CHECK_FILE: Final = "/run/argosy/sandbox-check.json"
 BOOT_TIMEOUT_S: Final = 20.0
 FAULT_CONTROLLED_SERVICES: Final = ("agent", "proxy")
@@ -214,6 +215,7 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
         *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.ip_families else ()),
         *(() if config.cni == "auto" else ("--cni", config.cni)),
         *(() if config.is_on_lan else ("--own-machine", "--service-cidr", config.service_cidr)),
+        *(("--components-file", NODE_COMPONENTS_FILE) if config.is_on_lan else ()),
         *("--pod-ports", str(KUBELET_PORT), *NETWORK_PROBLEM_FLAGS),
     )
 
@@ -228,15 +230,18 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
         }
 
     runtime = [containerd.containerd_path(), "--config", containerd.CONFIG_PATH]
+    kubelet_files = unit_files.build_kubelet_files(agent, node.mounts)
     return {
         "services": [
             {
                 **service("containerd", runtime, "containerd.log", 2),
                 "environment": containerd.proxy_environment(config),
+                **(unit_files.build_unit_fields("containerd", {}) if config.is_on_lan else {}),
             },
             {
                 **service("agent", agent, "agent.err", 0),
                 "node_stop_s": node_stop.pod_shutdown_timeout_s(config, node),
+                **(unit_files.build_unit_fields("kubelet", kubelet_files) if config.is_on_lan else {}),
             },
             *([service("proxy", proxy, "proxy.err", 1)] if config.has_proxy else []),
         ],
@@ -251,10 +256,12 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
 
 
 def _build_crictl_script() -> str:
-    command = ["env", f"PYTHONPATH={IMPORT_ROOT}", sys.executable, "-P", "-m", "argosy.node_agent.crictl"]
-    command += [f"--runtime-endpoint=unix://{containerd.SOCKET_PATH}"]
-    command += [f"--loopback-registry-hosts={loopback_registries.LOOPBACK_FALLBACK_DIR}"]
-    return f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n'
+    return unit_files.build_script(
+        "argosy.node_agent.crictl",
+        f"--runtime-endpoint=unix://{containerd.SOCKET_PATH}",
+        f"--loopback-registry-hosts={loopback_registries.LOOPBACK_FALLBACK_DIR}",
+        f"--pinned-images={','.join(builtin_images.image_names())}",
+    )
 
 
 def build_boot_files(config: ClusterConfig, topology: Topology, node: NodeConfig) -> dict[str, str]:
@@ -291,6 +298,21 @@ def build_boot_spec(
     parents_first = sorted(node.mounts, key=lambda mount: os.path.normpath(mount.target).count("/"))
     binds += [(mount.source, mount.target, not mount.read_only) for mount in parents_first]
     private = containerd.build_config_files(layout, config, node.mounts)
+    files = {**build_boot_files(config, topology, node), **private}
+    optional: dict[str, str] = {}
+    copies: dict[str, str] = {}
+    covers = containerd.private_cni_dirs(config)
+    if config.is_on_lan:
+        services = json.loads(files[SERVICES_FILE])["services"]
+        editable = {path: text for service in services for path, text in service.get("config_files", {}).items()}
+        optional = editable | unit_files.build_tool_files(layout, config, node)
+        editable[containerd.CONFIG_PATH] = private[containerd.CONFIG_PATH]
+        copies = {path: unit_files.GENERATED_DIR + path for path in editable}
+        optional |= {copies[path]: text for path, text in editable.items()}  # They must be written last.
+        # The drop-ins of the host's own containerd or kubelet are not the node's.
+        covers += [
+            (path, "") for path in map(unit_files.drop_in_dir, unit_files.SERVICE_BY_UNIT) if os.path.isdir(path)
+        ]
     return {
         "netns": topology.nodes[node.name].namespace,
         "cgroups": cgroup_dirs,
@@ -304,10 +326,12 @@ def build_boot_spec(
         "disks": host_disks,
         "binds": binds,
         "propagation": {mount.target: mount.propagation for mount in node.mounts if mount.propagation != "None"},
-        "covers": [] if config.has_builtin_cni else containerd.third_party_cni_dirs(),
-        "files": {**build_boot_files(config, topology, node), **private},
-        "private": [*private, SERVICES_FILE],  # a proxy's address may hold a password
-        "executable": [containerd.CRUN_WRAPPER_PATH, CRICTL_PATH],
+        "covers": covers,
+        "files": files | optional,
+        "editable": copies,
+        "optional": list(optional),
+        "private": [*private, *optional, SERVICES_FILE],  # a proxy's address may hold a password
+        "executable": [containerd.CRUN_WRAPPER_PATH, CRICTL_PATH, *unit_files.PROGRAM_MODULES],
         "init": [sys.executable, "-s", "-S", "-P", "-m", "argosy.node_agent.init", SERVICES_FILE],
         "environment": {
             "PATH": programs.SYSTEM_PATH,
@@ -372,6 +396,7 @@ def start_node(
                 os.makedirs(mount.source, exist_ok=True)
         for service in FAULT_CONTROLLED_SERVICES:
             fault_controls.ensure_controls_file(layout.fault_controls_file(f"{node.name}/{service}"))
+        replaced_components.copy_to_node(layout, node.name)
         cgroups.kill_and_remove(group)
         loop_devices.detach_loop_devices(disks.node_data_dir(layout, node.name))
         folders = cgroups.create_cgroup(

@@ -11,6 +11,7 @@ import ipaddress
 import json
 import os
 from collections.abc import Sequence
+from pathlib import Path
 
 from argosy.base.well_known import POD_BRIDGE
 from argosy.files import atomic_file
@@ -18,6 +19,8 @@ from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.objects.types import JsonObject
 
 CONFLIST_FILE_NAME = "10-argosy.conflist"
+DISABLED_SUFFIX = ".disabled"
+"""Hides the configuration from the container runtime while the built-in network has been replaced."""
 
 
 def build_conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:
@@ -50,6 +53,8 @@ def write_conflist(conf_dir: str, content: JsonObject) -> bool:
     """Replace the configuration atomically, and return whether it changed. Raises OSError on failure."""
     text = json.dumps(content, indent=2) + "\n"
     path = os.path.join(conf_dir, CONFLIST_FILE_NAME)
+    if os.path.exists(path + DISABLED_SUFFIX):
+        path += DISABLED_SUFFIX
     try:
         with open(path, encoding="utf-8") as file:
             if file.read() == text:
@@ -59,6 +64,21 @@ def write_conflist(conf_dir: str, content: JsonObject) -> bool:
     os.makedirs(conf_dir, mode=0o755, exist_ok=True)
     atomic_file.write_unsynced(path, text.encode())
     return True
+
+
+def set_conflist_enabled(conf_dir: str, *, is_enabled: bool) -> None:
+    """Show the configuration to the container runtime, or hide it, even before it is written. Raises OSError."""
+    shown = Path(conf_dir, CONFLIST_FILE_NAME)
+    hidden = shown.with_name(shown.name + DISABLED_SUFFIX)
+    if not is_enabled:
+        os.makedirs(conf_dir, mode=0o755, exist_ok=True)
+        hidden.touch()
+        with contextlib.suppress(FileNotFoundError):
+            shown.replace(hidden)
+    elif hidden.exists() and hidden.stat().st_size:
+        hidden.replace(shown)
+    else:
+        hidden.unlink(missing_ok=True)
 
 
 def read_ip_leases(data_dir: str) -> dict[str, str]:

@@ -25,7 +25,7 @@ from argosy.node_agent.network.host_ports import HostPortRestorer
 from argosy.node_agent.network.routes import NodeRoutes
 from argosy.node_agent.network_policy.enforcer import PolicyEnforcer
 from argosy.node_agent.network_policy.policy_table import PolicyTable
-from argosy.node_agent.proxy import removed_rules
+from argosy.node_agent.proxy import removed_rules, replacement
 from argosy.node_agent.proxy.iptables import DualStackApplier, IptablesApplier
 from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager
@@ -46,6 +46,8 @@ REQUIRED_SYSCTLS: Final = {
     "net/ipv4/conf/all/route_localnet": "1",
 }
 """Sysctls for this network namespace. NodePorts on 127.0.0.1 need route_localnet, which `iptables_rules` guards."""
+OWNS_RULES_PATH: Final = Path("/run/argosy/owns-service-rules")
+"""Exists while the node's Service rules are this proxy's and not those of a user's kube-proxy."""
 TCP_BE_LIBERAL_PATH: Final = Path("/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal")
 
 
@@ -123,16 +125,43 @@ def build_firewall_guard(config: Config) -> FirewallGuard:
     return FirewallGuard(accept, tables, config.node_ips)
 
 
+async def step_aside(config: Config, active: Config) -> None:
+    """Remove what the parts of `config` that are off in `active` have set up, or restore the pod network."""
+    if config.components_file and config.proxy_mode != "none":
+        # A user's kube-proxy has chains of the same names, so they are removed only once.
+        if active.proxy_mode != "none":
+            OWNS_RULES_PATH.touch()
+        elif OWNS_RULES_PATH.exists():
+            await remove_other_mode_rules(select_backends(config)[0])
+            OWNS_RULES_PATH.unlink()
+    if config.components_file and config.cni != "none":
+        await replacement.set_pod_network(config, is_enabled=active.cni != "none")
+    if config.cni != "none" and not active.network_policy:
+        try:
+            await PolicyTable().remove()
+        except CommandError as error:
+            logs.get("node_agent.proxy").warning("cannot remove the NetworkPolicy rules", error=error)
+
+
 async def main(config: Config) -> None:
-    """Run the node's Service proxy and related network tasks, after removing the rules that other proxy modes left
-    behind.
-    """
-    used, others = select_backends(config)
-    await remove_other_mode_rules(others)
+    """Run the node's Service proxy and related network tasks, except those that a user has replaced."""
+    select_backends(config)
     if config.load_balancer_lease_s <= FENCING_MARGIN_S:
         sys.exit(f"--load-balancer-lease-s={config.load_balancer_lease_s} must be more than {FENCING_MARGIN_S}")
     if config.cni not in ("auto", "vxlan", "none"):
         sys.exit(f"--cni={config.cni} is not supported: use auto, vxlan or none")
+
+    async def restart(active: Config) -> None:
+        await step_aside(config, active)
+        await serve(active)
+
+    await run_until_signal(replacement.run_active_parts(config, restart))
+
+
+async def serve(config: Config) -> None:
+    """Run the network tasks until cancelled, after removing the rules that other proxy modes left behind."""
+    used, others = select_backends(config)
+    await remove_other_mode_rules(others)
     logs.get("node_agent.proxy").info("starting", mode=config.proxy_mode, cni=config.cni)
     host, calls = real_host(), ApiCallMetrics(real_host().clock)
     async with build_client(config, "kube-proxy", calls) as client:
@@ -158,12 +187,13 @@ async def main(config: Config) -> None:
         if config.cni != "none":
             routes = PodRoutes(config.node_ips, always_tunnel=config.cni == "vxlan")
             warn = functools.partial(events.event, node, "Warning", "FailedToCreateRoute")
-            enforcer = PolicyEnforcer(
-                config.node_name, host, client, PolicyTable(uses_ipvs=config.proxy_mode == "ipvs")
-            )
-            watch.subscribe(enforcer.on_ruleset_change)
+            if config.network_policy:
+                table = PolicyTable(uses_ipvs=config.proxy_mode == "ipvs")
+                enforcer = PolicyEnforcer(config.node_name, host, client, table)
+                watch.subscribe(enforcer.on_ruleset_change)
+                problems.append(lambda: enforcer.problems)
+                jobs.append(enforcer)
             watch.subscribe(routes.handle_rule_change)
-            problems.append(lambda: enforcer.problems)
             for family in config.families:
                 tool = "iptables" if family == "IPv4" else "ip6tables"
                 host_ports = HostPortRestorer(tool, lambda: set(cni.read_ip_leases(config.cni_data_dir).values()))
@@ -171,12 +201,11 @@ async def main(config: Config) -> None:
                 jobs.append(host_ports)
             if config.network_problem_file:
                 jobs.append(NetworkProblemReporter(config.network_problem_file, config.families, problems))
-            jobs += [
-                enforcer,
-                NodeRoutes(config.node_name, host, client, routes, is_machine=config.own_machine, on_failure=warn),
-            ]
+            jobs.append(
+                NodeRoutes(config.node_name, host, client, routes, is_machine=config.own_machine, on_failure=warn)
+            )
         # These share a process because they need the same network namespace, API client and right to read Nodes.
-        await run_until_signal(run_together(*jobs))
+        await run_together(*jobs)
 
 
 if __name__ == "__main__":

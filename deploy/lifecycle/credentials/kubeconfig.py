@@ -6,7 +6,6 @@ writer, and the CLI calls it through `user_kubeconfigs`.
 
 from __future__ import annotations
 
-import base64
 import contextlib
 import errno
 import os
@@ -26,7 +25,7 @@ from argosy.deploy.lifecycle.credentials.foreign_entries import (
 )
 from argosy.deploy.lifecycle.credentials.foreign_entries import KubeconfigData as KubeconfigData
 from argosy.deploy.linux import locks
-from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig as build_admin_kubeconfig
 from argosy.files import atomic_file
 
 LOCK_TIMEOUT_S: Final = 5.0
@@ -42,25 +41,6 @@ class KubeconfigError(UserError):
 def kind_context_name(cluster: str) -> str:
     """Return the name of the entries that the executable from `argosy kind-shim` adds for a cluster."""
     return f"kind-{cluster}"
-
-
-def build_admin_kubeconfig(cluster: str, server: str, layout: Layout, name: str = "") -> KubeconfigData:
-    """Return a kubeconfig for one cluster with the administrator's credentials. Raises OSError."""
-    name = name or context_name(cluster)
-
-    def data(file_name: str) -> str:
-        with open(f"{layout.pki_dir}/{file_name}", "rb") as file:
-            return base64.b64encode(file.read()).decode()
-
-    authority, certificate, key = data("ca.crt"), data("admin.crt"), data("admin.key")
-    return {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "clusters": [{"name": name, "cluster": {"server": server, "certificate-authority-data": authority}}],
-        "users": [{"name": name, "user": {"client-certificate-data": certificate, CLIENT_KEY_FIELD: key}}],
-        "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
-        "current-context": name,
-    }
 
 
 def merge(file: str, added: KubeconfigData, own: Identity | None = None, others: Sequence[str] = ()) -> str:

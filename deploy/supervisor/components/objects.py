@@ -97,7 +97,8 @@ def _build_pod(component: str, name: str, process: str, machine: str) -> JsonObj
 
 
 def _container(component: str) -> JsonObject:
-    return {"name": component, "image": component_pods.image_name(component)}
+    name = component_pods.CNI_CONTAINER_NAME if component == CNI_NAME else component
+    return {"name": name, "image": component_pods.image_name(component)}
 
 
 def build_pod_status(pod: JsonObject, health: ProcessHealth, now: str) -> JsonObject:
@@ -151,8 +152,7 @@ def _termination(health: ProcessHealth) -> JsonObject:
 def build_workload(name: str) -> JsonObject:
     """Return the Deployment or DaemonSet that stands for a component's processes."""
     labels = _WORKLOAD_LABELS[name]
-    tolerations = {"tolerations": [{"operator": "Exists"}]} if WORKLOAD_KINDS[name] == "DaemonSet" else {}
-    template = {"metadata": {"labels": labels}, "spec": {"containers": [_container(name)], **tolerations}}
+    template = {"metadata": {"labels": labels}, "spec": _template_spec(name)}
     # A selector is immutable, so it must be upstream's for upstream's manifest to apply.
     selector = {"app": name} if name == CNI_NAME else labels
     return {
@@ -161,6 +161,27 @@ def build_workload(name: str) -> JsonObject:
         "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels},
         "spec": {"selector": {"matchLabels": selector}, "template": template},
     }
+
+
+def _template_spec(name: str) -> JsonObject:
+    """Return a workload's pod spec, with what a user's image needs to run in the component's place."""
+    if name != DNS_NAME:
+        container = {**_container(name), "securityContext": {"privileged": True}}
+        return {"containers": [container], "hostNetwork": True, "tolerations": [{"operator": "Exists"}]}
+    mounts = [{"name": "config-volume", "mountPath": "/etc/coredns", "readOnly": True}]
+    return {
+        "containers": [{**_container(name), "args": ["-conf", "/etc/coredns/Corefile"], "volumeMounts": mounts}],
+        "volumes": [{"name": "config-volume", "configMap": {"name": DNS_NAME}}],
+        "dnsPolicy": "Default",
+    }
+
+
+def as_replaceable(workload: JsonObject) -> JsonObject:
+    """Return a built-in workload with the mark that it can be replaced, and with this release's pod spec."""
+    metadata = {**workload["metadata"]}
+    metadata["annotations"] = {**meta.annotations(workload), component_pods.REPLACEABLE_ANNOTATION: "true"}
+    template = {**workload["spec"]["template"], "spec": _template_spec(meta.name(workload))}
+    return {**workload, "metadata": metadata, "spec": {**workload["spec"], "template": template}}
 
 
 def build_daemon_set_status(daemon_set: JsonObject, pods: Sequence[JsonObject]) -> JsonObject:

@@ -19,6 +19,7 @@ from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.component import Component, ProxyFinder, list_components
 from argosy.deploy.supervisor.components.health import HealthTracker, listen_address
 from argosy.deploy.supervisor.components.objects import STARTING, ProcessHealth
+from argosy.deploy.supervisor.components.replacements import Replacements
 from argosy.deploy.supervisor.components.writer import ComponentWriter
 from argosy.files import atomic_file
 from argosy.host import Clock
@@ -75,7 +76,8 @@ class ComponentPublisher:
         from argosy.deploy.network.routes import connect_as_supervisor
 
         async with connect_as_supervisor(layout, config) as client, asyncio.TaskGroup() as group:
-            self._writer = ComponentWriter(client, self._restart)
+            replacements = Replacements(client, layout, lambda: self._supervisor.config) if config.is_on_lan else None
+            self._writer = ComponentWriter(client, self._restart, replacements)
             group.create_task(self._watch(client.pods, component_pods.FIELD_SELECTOR))
             for name in component_pods.WORKLOAD_KINDS:
                 group.create_task(self._watch(self._writer.workload_resource(name), f"metadata.name={name}"))
@@ -156,7 +158,7 @@ class ComponentPublisher:
         if self._has_older_controllers:
             return
         listed = [
-            {"pod": meta.name(pod), "container": component_pods.component_name(pod), "pid": health.pid}
+            {"pod": meta.name(pod), "container": component_pods.container_name(pod), "pid": health.pid}
             for pod, health in wanted
             if health.pid
         ]
@@ -177,9 +179,10 @@ class ComponentPublisher:
                 await writer.write(machine, wanted, now)
         except BaseException as error:
             self._written = None
-            if not isinstance(error, ApiError | TimeoutError):
+            if not isinstance(error, ApiError | OSError):
                 raise
-            is_rejected = isinstance(error, ApiError) and error.code not in (404, 409, 503, 504)
+            code = error.code if isinstance(error, ApiError) else 504 if isinstance(error, TimeoutError) else 0
+            is_rejected = code not in (404, 409, 503, 504)
             (log.warning if is_rejected else log.debug)("cannot update the pods in kube-system", error=error)
             return False
         return True

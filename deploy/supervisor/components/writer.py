@@ -21,12 +21,17 @@ from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.client import Client, Resource
+    from argosy.deploy.supervisor.components.replacements import Replacements
 
 
 class ComponentWriter:
     """Writes the objects. When a workload's pod is deleted, it calls `restart` with the name of the pod's process."""
 
-    def __init__(self, client: Client, restart: Callable[[str], None]) -> None:
+    def __init__(
+        self, client: Client, restart: Callable[[str], None], replacements: Replacements | None = None
+    ) -> None:
+        """Create the writer. Without `replacements`, a deleted workload is created again."""
+        self._replacements = replacements
         self._client = client
         self._restart = restart
         self._stored: set[str] = set()
@@ -40,6 +45,8 @@ class ComponentWriter:
         """
         names = sorted(WORKLOAD_KINDS.keys() & {component_name(pod) for pod, _ in wanted})
         workloads = dict(zip(names, await asyncio.gather(*map(self._get_workload, names)), strict=True))
+        replaced = await self._replacements.update(workloads) if self._replacements else set()
+        wanted = [(pod, health) for pod, health in wanted if component_name(pod) not in replaced]
         listed = (await self._client.pods.list(namespace=NAMESPACE, fields=component_pods.FIELD_SELECTOR)).items
         own = {
             meta.name(pod): pod
@@ -61,7 +68,7 @@ class ComponentWriter:
             for (pod, _), result in zip(wanted, results, strict=False)
             if not isinstance(result, dict)
         }
-        for name in sorted(workloads.keys() - failed):
+        for name in sorted(workloads.keys() - failed - replaced):
             await self._write_workload(
                 name, workloads[name], [pod for pod in pods if component_name(pod) == name], now
             )
@@ -112,9 +119,15 @@ class ComponentWriter:
     ) -> None:
         """Make a workload count these pods, unless a user has replaced it with their own. Raises ApiError."""
         resource = self.workload_resource(name)
-        found = found or await resource.create(objects.build_workload(name))
+        if found is None:
+            new = objects.build_workload(name)
+            found = await resource.create(objects.as_replaceable(new) if self._replacements else new)
+            if self._replacements:
+                await self._replacements.update({name: found})
         if not component_pods.is_component_workload(WORKLOAD_KINDS[name], found):
             return
+        if self._replacements and component_pods.REPLACEABLE_ANNOTATION not in meta.annotations(found):
+            found = await resource.update(objects.as_replaceable(found))
         if WORKLOAD_KINDS[name] == "DaemonSet":
             status = objects.build_daemon_set_status(found, pods)
         else:
@@ -139,6 +152,6 @@ def _as_restarted(pod: JsonObject, workload: JsonObject | None) -> JsonObject:
 
 def _is_other(found: JsonObject, wanted: JsonObject) -> bool:
     """Return whether a stored pod stands for another process than `wanted`, or has ended and cannot be updated."""
-    identity = (component_pods.process_name, component_pods.machine_address)
+    identity = (component_pods.process_name, component_pods.machine_address, component_pods.container_name)
     has_ended = meta.status(found).get("phase") in ("Succeeded", "Failed")
     return has_ended or any(of(found) != of(wanted) for of in identity)

@@ -86,7 +86,7 @@ def test_the_cluster_is_as_kind_makes_it(job: Job) -> None:
 def test_a_command_runs_in_the_node(job: Job) -> None:
     script = "hostname; cat; cmp /proc/1/cgroup /proc/self/cgroup; yes | head -1; echo $KUBECONFIG; exit 7"
     done = job.run(f"echo given | argosy node exec {NODE} -- sh -c '{script}'")
-    assert (done.returncode, done.stdout) == (7, f"{NODE}\ngiven\ny\n\n")
+    assert (done.returncode, done.stdout) == (7, f"{NODE}\ngiven\ny\n/etc/kubernetes/admin.conf\n")
     assert f"its nodes: {NODE}" in job.run("argosy node exec kind-control-plane -- true").stdout
 
 

@@ -54,13 +54,13 @@ def test_kube_proxy_has_pods_with_logs_and_usage_whose_deletion_restarts_it(clus
 
 
 def test_changes_without_effect_say_so(cluster: Cluster) -> None:
-    for line in ("scale deploy/coredns --replicas=0", "delete ds/kube-proxy", "delete pod -l component=etcd"):
+    for line in ("scale deploy/coredns --replicas=0", "delete pod -l component=etcd"):
         done = cluster.kubectl_result(*SYSTEM, *line.split(), "--dry-run=server", check=True)
         assert "Warning: this has no effect" in done.stderr, line
     done = cluster.kubectl_result(
         *SYSTEM, "set", "image", "deploy/coredns", "*=other", "--dry-run=server", check=True
     )
-    assert "Warning: this image will run in ordinary pods" in done.stderr
+    assert "Warning: the built-in coredns steps aside" in done.stderr
 
 
 def test_port_forward_reaches_the_process(cluster: Cluster) -> None:

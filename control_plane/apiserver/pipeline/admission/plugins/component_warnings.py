@@ -1,4 +1,5 @@
-"""Warns about changes to the component pods and their workloads that do not affect Argosy's processes.
+"""Warns about changes to the component pods and their workloads that do not affect Argosy's processes, or that
+switch one off.
 
 The changes are stored anyway, because set-up scripts often tune CoreDNS or kube-proxy and must go on.
 """
@@ -36,7 +37,12 @@ def describe_no_effect(kind: str, old: JsonObject, new: JsonObject | None) -> st
         is_void = meta.spec(new) != meta.spec(old) if new else not component_pods.restarts_when_deleted(old)
         return f"this has no effect: {meta.name(old)} {component_pods.describe_process(old)}" if is_void else ""
     if component_pods.is_component_workload(kind, old) and (new is None or _settings(new) != _settings(old)):
-        if new is not None and not component_pods.is_component_workload(kind, new):
+        is_replaced = new is None or not component_pods.is_component_workload(kind, new)
+        if is_replaced and component_pods.REPLACEABLE_ANNOTATION in meta.annotations(old):
+            name = meta.name(old)
+            effect = "stops enforcing NetworkPolicies" if new and name == component_pods.CNI_NAME else "steps aside"
+            return f"the built-in {name} {effect} until this {kind} has the image {component_pods.image_name(name)}"
+        if new is not None and is_replaced:
             return f"this image will run in ordinary pods, beside the built-in {meta.name(old)}, which keeps running"
         return (
             f"this has no effect on the built-in {meta.name(old)}, which is a process of Argosy and keeps running as "

@@ -1,0 +1,28 @@
+"""Builds the administrator's kubeconfig, for the user's own file and for control-plane nodes."""
+
+from __future__ import annotations
+
+import base64
+from typing import Any
+
+from argosy.base.well_known import context_name
+from argosy.deploy.spec.layout import Layout
+
+
+def build_admin_kubeconfig(cluster: str, server: str, layout: Layout, name: str = "") -> dict[str, Any]:
+    """Return a kubeconfig for one cluster with the administrator's credentials. Raises OSError."""
+    name = name or context_name(cluster)
+
+    def data(file_name: str) -> str:
+        with open(f"{layout.pki_dir}/{file_name}", "rb") as file:
+            return base64.b64encode(file.read()).decode()
+
+    authority, certificate, key = data("ca.crt"), data("admin.crt"), data("admin.key")
+    return {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{"name": name, "cluster": {"server": server, "certificate-authority-data": authority}}],
+        "users": [{"name": name, "user": {"client-certificate-data": certificate, "client-key-data": key}}],
+        "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
+        "current-context": name,
+    }

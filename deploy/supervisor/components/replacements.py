@@ -1,0 +1,89 @@
+"""Makes a built-in component step aside while its workload is deleted or has a user's image.
+
+It would otherwise pass the tests of the user's replacement. The nodes' proxies act on the saved states themselves.
+The DNS server keeps running, but its Service leads to the user's pods instead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import TYPE_CHECKING
+
+from argosy import logs
+from argosy.base import component_pods
+from argosy.base.component_pods import DNS_NAME, NAMESPACE, WORKLOAD_KINDS, WorkloadState
+from argosy.deploy.spec import replaced_components
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+if TYPE_CHECKING:
+    from argosy.client import Client
+
+log = logs.get("deploy.components")
+
+
+class Replacements:
+    """Follows the workloads of a cluster on one machine. `config` returns its present configuration."""
+
+    def __init__(self, client: Client, layout: Layout, config: Callable[[], ClusterConfig]) -> None:
+        self._client = client
+        self._layout = layout
+        self._config = config
+        self._states = replaced_components.load_states(layout)
+
+    async def update(self, workloads: Mapping[str, JsonObject | None]) -> set[str]:
+        """Act on these workloads, which are None if missing, and return the names of the replaced components.
+
+        A workload that has never existed is yet to be created. Raises ApiError or OSError.
+        """
+        states = dict(self._states)
+        for name, found in workloads.items():
+            if found is not None and not meta.is_deleting(found):
+                is_own = component_pods.is_component_workload(WORKLOAD_KINDS[name], found)
+                states[name] = WorkloadState.BUILT_IN if is_own else WorkloadState.OTHER_IMAGE
+            elif name in states:
+                states[name] = WorkloadState.DELETED
+        replaced = component_pods.list_replaced(states)
+        if states != self._states:
+            before = component_pods.list_replaced(self._states)
+            if DNS_NAME in replaced ^ before:
+                await self._route_dns(is_replaced=DNS_NAME in replaced)
+            nodes = [node.name for node in self._config().nodes]
+            replaced_components.save_states(self._layout, states, nodes)
+            self._states = states
+            if replaced or before:
+                log.info("the replaced components changed", replaced=",".join(sorted(replaced)))
+        return replaced
+
+    async def _route_dns(self, *, is_replaced: bool) -> None:
+        """Remove or restore the built-in DNS server's endpoints. Raises ApiError."""
+        from argosy.deploy.lifecycle.bring_up import build_dns_objects
+        from argosy.deploy.network.network import build_topology
+
+        config = self._config()
+        if (dns := build_topology(self._layout, config).dns) is None:
+            return
+        service, _, endpoint_slice = (item[3] for item in build_dns_objects(dns, config.cluster_dns))
+        slices = self._client.endpointslices
+        if not is_replaced:
+            await _ignore("AlreadyExists", slices.create(endpoint_slice))
+            return
+        await _ignore("NotFound", slices.delete(meta.name(endpoint_slice), namespace=NAMESPACE))
+        found = await _ignore("NotFound", self._client.services.get(meta.name(service), namespace=NAMESPACE))
+        if isinstance(found, dict) and not meta.spec(found).get("selector"):
+            # This is kubeadm's selector. It stays afterwards, when it selects the built-in server's pod.
+            selector = {"k8s-app": meta.labels(service)["k8s-app"]}
+            await self._client.services.update({**found, "spec": {**found["spec"], "selector": selector}})
+
+
+async def _ignore(reason: str, request: Awaitable[object]) -> object:
+    """Return the result of a request, or None if it fails for this reason."""
+    try:
+        return await request
+    except ApiError as error:
+        if error.reason != reason:
+            raise
+        return None
