@@ -46,7 +46,7 @@ def test_hpa_scales_to_zero_and_back(newest: Cluster, tmp_path: Path) -> None:
     hpa = build_hpa("worker", {"type": "External", "external": source})
     hpa["spec"] |= {"minReplicas": 0, "behavior": {"scaleDown": {"stabilizationWindowSeconds": 0}}}
     newest.apply(deployment("worker", *SLEEP), hpa)
-    newest.eventually(lambda: condition(newest, "worker", "ScaledToZero").get("status"), equals="True")
+    newest.wait("hpa/worker", "condition=ScaledToZero", "-n", NAMESPACE)
     newest.eventually(workers, equals=[])
     set_queue_length(15)
     newest.eventually(workers, equals=["Running"] * 2)

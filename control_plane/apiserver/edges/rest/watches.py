@@ -14,7 +14,7 @@ from aiohttp import web
 
 from argosy import versions
 from argosy.control_plane.apiserver.edges.rest import protobuf, responses, tables
-from argosy.control_plane.apiserver.edges.rest.backpressure import MAX_CHUNK_BYTES, BodyChunker, gzip_compress
+from argosy.control_plane.apiserver.edges.rest.backpressure import MAX_CHUNK_BYTES, BodyChunker, GzipStream
 from argosy.control_plane.apiserver.edges.rest.negotiate import ResponseForm, ResponseFormat
 from argosy.control_plane.apiserver.edges.streaming.request_state import (
     audit_and_flow_headers,
@@ -80,7 +80,9 @@ def _gzip_members(lines: Iterable[bytes]) -> Iterator[bytes]:
     chunker = BodyChunker(lines)
     while not chunker.is_exhausted:
         if chunk := chunker.next_chunk(MAX_CHUNK_BYTES):
-            yield gzip_compress(chunk)
+            # Without the sync flush that a chunk ends with, Go's reader withholds it until the next member begins.
+            member = GzipStream()
+            yield member.compress_chunk(chunk, is_last=False) + member.compress_chunk(b"", is_last=True)
 
 
 async def _frames(request: ApiRequest, batch: Sequence[WatchItem], partial: str) -> list[bytes]:

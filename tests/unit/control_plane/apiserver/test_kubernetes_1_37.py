@@ -1,5 +1,6 @@
 """Tests for what the API server does differently on Kubernetes 1.37. Each test also runs on 1.36, which must not."""
 
+import asyncio
 import json
 import zlib
 
@@ -211,6 +212,15 @@ def test_crd_columns_and_the_pool_selector(on_both) -> None:
     on_both(body)
 
 
+def read_like_go(sent: bytes) -> bytes:
+    """Decompress gzip members up to the last sync flush. Go withholds a member's last block until the next one."""
+    data, text = b"".join(sent.rpartition(b"\0\0\xff\xff")[:2]), b""
+    while data:
+        member = zlib.decompressobj(31)
+        text, data = text + member.decompress(data), member.unused_data
+    return text
+
+
 def test_only_a_watch_list_is_compressed(on_both) -> None:
     async def body(_api, http, is_new) -> None:
         watch, headers = "/api/v1/namespaces?watch=1", {"Accept-Encoding": "gzip"}
@@ -220,15 +230,12 @@ def test_only_a_watch_list_is_compressed(on_both) -> None:
         async with http.open("GET", watch + initial, headers=headers) as response:
             assert ("Content-Encoding" in response.headers) == is_new
             await create(http, "/api/v1/namespaces", {"metadata": {"name": "later"}})
-            text, member = b"", zlib.decompressobj(31)
+            text = sent = b""
             while b'"later"' not in text:
-                data = await response.content.readany()
+                data = await asyncio.wait_for(response.content.readany(), 30)
                 assert data
-                while is_new and data:
-                    text += member.decompress(data)
-                    data = member.unused_data
-                    member = zlib.decompressobj(31) if member.eof else member
-                text += data
+                sent += data
+                text = read_like_go(sent) if is_new else sent
             assert {json.loads(line)["type"] for line in text.splitlines()} == {"ADDED", "BOOKMARK"}
 
     on_both(body)
