@@ -25,6 +25,10 @@ _RULES: Final = (
     ),
 )
 """Patterns for the path of an empty field, whose group is the field that the error names, and the error's detail."""
+_POD_LEVEL_RULE: Final = (
+    re.compile(r"((?:.*\.)?spec\.resources\.claims)"),
+    "claims may not be set for Resources at pod-level",
+)
 _IMMUTABLE_MAPS: Final = {"ConfigMap": "binaryData", "Secret": "data", "StorageClass": "parameters"}
 """The map of each kind for which an update from unset to empty counts as a change."""
 
@@ -44,5 +48,6 @@ def validate_empty_fields(kind: str, paths: Sequence[FieldPath]) -> list[FieldEr
     if kind == "StatefulSet" and not versions.is_enabled("StatefulSetTemplateValidation"):
         return []
     texts = ["".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in path)[1:] for path in paths]
-    found = {match[1]: detail for text in texts for pattern, detail in _RULES if (match := pattern.fullmatch(text))}
+    rules = (*_RULES, _POD_LEVEL_RULE) if versions.is_enabled("PodLevelResources") else _RULES
+    found = {match[1]: detail for text in texts for pattern, detail in rules if (match := pattern.fullmatch(text))}
     return [forbidden_field(field, detail) for field, detail in found.items()]

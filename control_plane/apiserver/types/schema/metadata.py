@@ -302,6 +302,8 @@ def bump_generation(
 
 def _stays_empty(obj: JsonObject, path: FieldPath) -> bool:
     """Return whether a field that a request wrote as empty is outside metadata and status, and got no default."""
+    if path[-1] == "caBundle":  # Unlike an empty list or map, empty bytes survive upstream's storage.
+        return False
     value: Any = obj
     try:
         for part in path:

@@ -21,6 +21,13 @@ def deployment(pod=None, **spec):
     return make("apps/v1", "Deployment", spec={"selector": {"matchLabels": LABELS}, "template": template, **spec})
 
 
+def webhook_configuration(**client):
+    client["url"] = "https://127.0.0.1/"
+    hook = {"name": "a.b.c", "clientConfig": client, "admissionReviewVersions": ["v1"], "sideEffects": "None"}
+    obj = make("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", webhooks=[hook])
+    return obj | {"metadata": {"name": "a"}}
+
+
 def policy(**spec):
     return make("networking.k8s.io/v1", "NetworkPolicy", spec={"podSelector": {}, **spec})
 
@@ -32,6 +39,7 @@ def policy(**spec):
         ("networkpolicies", policy(podSelector={"matchLabels": {}}), [1, 2, 3]),
         ("networkpolicies", policy(policyTypes=[]), [1, 1, 1]),  # The default replaces the empty list.
         ("networkpolicies", policy(), [1, 1, 1]),
+        ("validatingwebhookconfigurations", webhook_configuration(caBundle=""), [1, 1, 1]),
         ("deployments", deployment({"volumes": [], "nodeSelector": {}}), [1, 1, 1]),
     ],
 )
@@ -111,3 +119,8 @@ async def test_in_1_33_an_empty_struct_changes_a_csi_driver_entry(api, *, emulat
     driver, nodes = {"name": "a", "nodeID": "a"}, api.client().csinodes
     created = await nodes.create(make("storage.k8s.io/v1", "CSINode", spec={"drivers": [driver]}))
     await assert_rejected(nodes.update(created | {"spec": {"drivers": [driver | {"allocatable": {}}]}}), 422)
+
+
+@scene("with_api")
+async def test_a_pod_may_not_have_even_an_empty_list_of_claims_in_its_own_resources(api) -> None:
+    await assert_rejected(api.client().deployments.create(deployment({"resources": {"claims": []}})), 422)
