@@ -76,6 +76,11 @@ def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
             f"node {node} is crashed; run `argosy node start {node}{cluster_name_flag(layout.name)}` to start it"
         )
     pid = cluster_nodes.node_pids(layout).get(node) if launch.is_running(layout) else None
+    if pid is None and os.path.exists(layout.hold_file(node)):
+        raise NodeError(
+            f"node {node} is not running, because a fault or `docker stop` keeps it down; "
+            f"run `argosy chaos heal {node}{cluster_name_flag(layout.name)}` to start it"
+        )
     if pid is None:
         raise NodeError(
             f"node {node} is not running; run `argosy up{cluster_name_flag(layout.name)}` to start what is missing"

@@ -28,18 +28,8 @@ OWN_ENTRIES: Final = (
     *RECORDS,
     *("cluster.json", "restoring.json", "unfinished-*.json", "kubeconfigs.json", "planes.json", "*.endpoints"),
     *("registries.json", "audit-policy.yaml", "scheduler-config.json", "manifests.sha256", "created-by-kind-shim"),
-    *(
-        "pki",
-        "stores",
-        "store.db",
-        "nodes",
-        "images",
-        "registry",
-        "recording",
-        "files",
-        "discarded",
-        "components.json",
-    ),
+    *("pki", "stores", "store.db", "nodes", "images", "registry", "recording", "files", "discarded"),
+    "components.json",
 )
 """Patterns for what Argosy puts in a state directory. On a disk or behind a symbolic link, only these are deleted."""
 _NOT_CONTENT: Final = ("lost+found", f"{CREATING}.new")

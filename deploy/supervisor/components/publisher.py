@@ -106,6 +106,7 @@ class ComponentPublisher:
                 while True:
                     wanted = await self._observe()
                     if self._writer is not None and all(health.problem != STARTING for _, health in wanted):
+                        self._written = None  # The command has just created built-in objects.
                         await self._write(self._writer, wanted)
                         return
                     await asyncio.sleep(STARTUP_PERIOD_S)

@@ -47,10 +47,10 @@ class Replacements:
             elif name in states:
                 states[name] = WorkloadState.DELETED
         replaced = component_pods.list_replaced(states)
+        before = component_pods.list_replaced(self._states)
+        if DNS_NAME in replaced | before:  # A start that overlaps the change may have created the endpoints again.
+            await self._route_dns(is_replaced=DNS_NAME in replaced)
         if states != self._states:
-            before = component_pods.list_replaced(self._states)
-            if DNS_NAME in replaced ^ before:
-                await self._route_dns(is_replaced=DNS_NAME in replaced)
             nodes = [node.name for node in self._config().nodes]
             replaced_components.save_states(self._layout, states, nodes)
             self._states = states

@@ -146,6 +146,7 @@ def test_docker_stops_and_starts_a_node_which_keeps_its_edits(shell: Shell) -> N
         shell.run(f"docker stop -t 1 {NODE}; docker inspect -f '{{{{.State.Running}}}}' {NODE}") == f"{NODE}\nfalse"
     )
     shell.fail("kubectl get nodes --request-timeout 2s")
+    assert f"argosy chaos heal {NODE}" in shell.fail(f"{IN_NODE} true")
     assert shell.run(f"docker start {NODE}; {IN_NODE} tail -1 {CONTAINERD_CONFIG}") == f"{NODE}\n# edited"
     shell.wait(f"kubectl wait node/{NODE} --for jsonpath={{.status.capacity.pods}}=43")
     assert shell.run(f"docker logs {NODE}").count("containerd started") >= 2
