@@ -87,6 +87,14 @@ async def discover(client: Documents) -> Discovery:
     return keep_preferred_versions(await discover_all_versions(client))
 
 
+def storage_version_hash(group: str, version: str, kind: str) -> str:
+    """Return the storageVersionHash in discovery, which clients compare to detect a change of the storage version."""
+    import base64
+    import hashlib
+
+    return base64.b64encode(hashlib.sha256(f"{group}/{version}/{kind}".encode()).digest()[:8]).decode()
+
+
 def keep_preferred_versions(found: Discovery) -> Discovery:
     """Return each resource in only the first version that discovery lists, which is the preferred one."""
     preferred: dict[tuple[str, str], ApiResource] = {}

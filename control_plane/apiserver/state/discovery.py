@@ -13,6 +13,7 @@ from typing import Final
 import orjson
 
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
+from argosy.discovery import storage_version_hash
 from argosy.kinds.kind import Subresource
 from argosy.objects.types import JsonObject
 
@@ -163,11 +164,9 @@ def _group(name: str, versions: Sequence[str]) -> JsonObject:
 
 
 def _storage_hash(served: ServedResource) -> str:
-    """Return the storageVersionHash, which clients compare to detect a change of the storage version."""
-    import base64
-
-    text = f"{served.kind.group}/{served.kind.version}/{served.kind.kind}"
-    return base64.b64encode(hashlib.sha256(text.encode()).digest()[:8]).decode()
+    kind, codec = served.kind, served.custom_codec
+    version = kind.version if codec is None else codec.storage.rpartition("/")[2]
+    return storage_version_hash(kind.group, version, kind.kind)
 
 
 def _resource(served: ServedResource) -> JsonObject:

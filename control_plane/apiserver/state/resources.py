@@ -33,6 +33,8 @@ def etcd_key_prefix(kind: Kind) -> str:
 class CustomResourceConverter(Protocol):
     """Converts a custom resource's objects between their stored and served versions (`crd.custom_codec`)."""
 
+    storage: str
+    """The apiVersion in which objects are stored."""
     terminating: bool
     """True while the CRD is being deleted, when no new objects can be created."""
     created_s: float

@@ -265,11 +265,19 @@ class GrpcApi:
 
     async def _get_raw(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
         message = parse_request(pb.RawRequest, body)
-        if message.path in _DISCOVERY_PATHS:
-            self._pipeline.authorization.require_allowed(AuthzAttributes(user, "get", path=message.path), record)
-            found, _ = self._discovery.aggregated_json(message.path == "/api", "v2")
-            return pb.Object(json=found).SerializeToString()
-        return await self._aggregated.get_raw(message, user, record)
+        found = self._discovery_document(message.path)
+        if found is None:
+            return await self._aggregated.get_raw(message, user, record)
+        self._pipeline.authorization.require_allowed(AuthzAttributes(user, "get", path=message.path), record)
+        return pb.Object(json=found).SerializeToString()
+
+    def _discovery_document(self, path: str) -> bytes | None:
+        """Return aggregated discovery or the resources of a group version, which controllers need without REST."""
+        if path in _DISCOVERY_PATHS:
+            return self._discovery.aggregated_json(path == "/api", "v2")[0]
+        group, _, version = path.removeprefix("/apis/").partition("/")
+        is_local = path.startswith("/apis/") and not self._proxy.find_api_of_path(path)
+        return self._discovery.resource_list_json(group, version) if is_local else None
 
     async def _list(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
         message = parse_request(pb.ListRequest, body)

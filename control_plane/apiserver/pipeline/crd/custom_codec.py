@@ -29,11 +29,13 @@ ConvertFunction = Callable[[Sequence[JsonObject], str], Awaitable[list[JsonObjec
 class CustomResourceEntry(CacheEntry):
     """A watch cache entry for a custom resource, which also caches the object's conversions to other API versions."""
 
-    __slots__ = ("_owner",)
+    __slots__ = ("_owner", "is_outdated")
 
     def __init__(self, key: str, revision: int, obj: JsonObject, raw: bytes, owner: CustomResourceCodec) -> None:
         super().__init__(key, revision, obj, raw)
         self._owner = owner
+        self.is_outdated = False
+        """Whether etcd has the object in another version, or without the current schema's pruning and defaults."""
 
     def with_revision(self, revision: int) -> CacheEntry:
         """Return a copy of this cache entry with `revision` as its resourceVersion, keeping its cached version
@@ -104,15 +106,19 @@ class CustomResourceCodec:
         obj = orjson.loads(raw)
         if not isinstance(obj, dict) or not isinstance(obj.get("metadata"), dict):
             raise ValueError("a stored object has no metadata")
-        renamed = self._convert is None and obj.get("apiVersion") != self.storage
+        is_other_version = obj.get("apiVersion") != self.storage
+        renamed = self._convert is None and is_other_version
         if renamed:
             obj["apiVersion"] = self.storage
         has_floats = whole_floats.may_contain(value)  # Earlier releases stored them.
         if has_floats:
             obj = whole_floats.to_integers(obj)
-        if self.prune_and_default(obj) or renamed or has_floats:
+        is_changed = self.prune_and_default(obj)
+        if is_changed or renamed or has_floats:
             raw = codec.insert_resource_version(codec.encode(obj), revision)
-        return CustomResourceEntry(key, revision, obj, raw, self)
+        entry = CustomResourceEntry(key, revision, obj, raw, self)
+        entry.is_outdated = is_other_version or is_changed
+        return entry
 
     def convert_without_webhook(self, obj: JsonObject, api_version: str) -> JsonObject:
         """Convert an object without a webhook. Raises ApiError 500 if the CRD requires one."""

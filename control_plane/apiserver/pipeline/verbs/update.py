@@ -13,6 +13,7 @@ from typing import Final
 
 from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
+from argosy.control_plane.apiserver.pipeline.crd.custom_codec import CustomResourceEntry
 from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
     EncodedObject,
@@ -363,7 +364,9 @@ async def _store(context: HandlerContext, request: ApiRequest, new: JsonObject, 
         and not claims.acquire
         and not claims.release
     )
-    if same and not context.store.is_stale(key):
+    # Storage migration relies on an unchanged object being written if its stored form or encryption key is outdated.
+    is_outdated = isinstance(old, CustomResourceEntry) and old.is_outdated
+    if same and not is_outdated and not context.store.is_stale(key):
         return old
     encoding = await encode_for_storage(served, new)
     if request.write_options.dry_run:
