@@ -219,15 +219,16 @@ class NodeAgent:
             self._client, informers.single_object, self._wake, self._labels, self._is_live, syncs_on_change=at_once
         )
 
+    def _node_context(self) -> NodeContext:
+        name, at_once = self.config.node_name, not self.config.pod_sync_period_s
+        return NodeContext(name, self._host, self._client, self.recorder, self._node_informer, self._wake, at_once)
+
     def _pod_context(self) -> PodContext:
         machine, config, lookup = self.machine, self.config, self.objects.get
         records = PullRecords(
             machine.image_pull_store,
             config.image_pull_credentials_verification_policy,
             config.preloaded_images_verification_allowlist,
-        )
-        links = NodeContext(
-            config.node_name, self._host, self._client, self.recorder, self._node_informer, self._wake
         )
         settings = PodSettings(
             node_name=config.node_name,
@@ -250,7 +251,7 @@ class NodeAgent:
             host=self._host,
             settings=settings,
             runtime=machine.runtime,
-            volumes=machine.volumes_factory(self.objects, links),
+            volumes=machine.volumes_factory(self.objects, self._node_context()),
             files=machine.files,
             cgroups=machine.cgroups,
             http=machine.http,

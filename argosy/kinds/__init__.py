@@ -24,6 +24,8 @@ from argosy.kinds.auth.access_review import (
 from argosy.kinds.auth.certificate_signing_request import CERTIFICATE_SIGNING_REQUEST
 from argosy.kinds.auth.cluster_role import CLUSTER_ROLE
 from argosy.kinds.auth.cluster_role_binding import CLUSTER_ROLE_BINDING
+from argosy.kinds.auth.cluster_trust_bundle import CLUSTER_TRUST_BUNDLE
+from argosy.kinds.auth.pod_certificate_request import POD_CERTIFICATE_REQUEST
 from argosy.kinds.auth.role import ROLE
 from argosy.kinds.auth.role_binding import ROLE_BINDING
 from argosy.kinds.auth.token_review import SELF_SUBJECT_REVIEW, TOKEN_REVIEW
@@ -48,6 +50,7 @@ from argosy.kinds.core.secret import SECRET
 from argosy.kinds.core.service import SERVICE
 from argosy.kinds.core.service_account import SERVICE_ACCOUNT
 from argosy.kinds.devices.device_class import DEVICE_CLASS
+from argosy.kinds.devices.device_taint_rule import DEVICE_TAINT_RULE
 from argosy.kinds.devices.resource_claim import RESOURCE_CLAIM
 from argosy.kinds.devices.resource_claim_template import RESOURCE_CLAIM_TEMPLATE
 from argosy.kinds.devices.resource_slice import RESOURCE_SLICE
@@ -69,6 +72,7 @@ from argosy.kinds.storage.csi_driver import CSI_DRIVER
 from argosy.kinds.storage.csi_node import CSI_NODE
 from argosy.kinds.storage.csi_storage_capacity import CSI_STORAGE_CAPACITY
 from argosy.kinds.storage.storage_class import STORAGE_CLASS
+from argosy.kinds.storage.storage_version_migration import STORAGE_VERSION_MIGRATION
 from argosy.kinds.storage.volume_attachment import VOLUME_ATTACHMENT
 from argosy.kinds.storage.volume_attributes_class import VOLUME_ATTRIBUTES_CLASS
 
@@ -105,6 +109,8 @@ BUILTIN_KINDS: tuple[Kind, ...] = (
     CRON_JOB,
     JOB,
     CERTIFICATE_SIGNING_REQUEST,
+    CLUSTER_TRUST_BUNDLE,
+    POD_CERTIFICATE_REQUEST,
     CUSTOM_RESOURCE_DEFINITION,
     LEASE,
     ENDPOINT_SLICE,
@@ -122,6 +128,7 @@ BUILTIN_KINDS: tuple[Kind, ...] = (
     ROLE,
     ROLE_BINDING,
     DEVICE_CLASS,
+    DEVICE_TAINT_RULE,
     RESOURCE_CLAIM,
     RESOURCE_CLAIM_TEMPLATE,
     RESOURCE_SLICE,
@@ -132,6 +139,7 @@ BUILTIN_KINDS: tuple[Kind, ...] = (
     STORAGE_CLASS,
     VOLUME_ATTACHMENT,
     VOLUME_ATTRIBUTES_CLASS,
+    STORAGE_VERSION_MIGRATION,
     API_SERVICE,
     MUTATING_WEBHOOK_CONFIGURATION,
     VALIDATING_WEBHOOK_CONFIGURATION,

@@ -141,6 +141,11 @@ def invalid_value(field: str, value: object, detail: str) -> FieldError:
     return FieldError(CauseType.INVALID, field, lambda: f"Invalid value: {_format_value(value)}{why}")
 
 
+def invalid_without_value(field: str, detail: str) -> FieldError:
+    """Return an "Invalid value" validation error that does not quote the value (upstream's `OmitValueType`)."""
+    return FieldError(CauseType.INVALID, field, f"Invalid value: {detail}")
+
+
 def duplicate(field: str, value: object) -> FieldError:
     """Return a "Duplicate value" validation error for the field path `field`."""
     return FieldError(CauseType.DUPLICATE, field, lambda: f"Duplicate value: {_format_value(value)}")

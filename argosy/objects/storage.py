@@ -227,6 +227,16 @@ def allocated_size(pvc: JsonObject) -> str:
     return str((meta.status(pvc).get("allocatedResources") or {}).get("storage") or "")
 
 
+def pod_certificate_sources(pod: JsonObject) -> list[tuple[str, int, JsonObject]]:
+    """Return each `podCertificate` source of the pod's projected volumes, after its volume's name and its index."""
+    return [
+        (volume["name"], index, source["podCertificate"])
+        for volume in meta.spec(pod).get("volumes") or ()
+        for index, source in enumerate((volume.get("projected") or {}).get("sources") or ())
+        if source.get("podCertificate")
+    ]
+
+
 def used_volumes(pod: JsonObject) -> list[JsonObject]:
     """Return the pod's volumes that a container mounts or uses as a device.
 

@@ -225,6 +225,7 @@ class CSINode(TypedDict, total=False):
     kind: str
     metadata: ObjectMeta
     spec: CSINodeSpec
+    status: CSINodeStatus
 
 class CSINodeDriver(TypedDict, total=False):
     allocatable: VolumeNodeResources
@@ -240,6 +241,9 @@ class CSINodeList(TypedDict, total=False):
 
 class CSINodeSpec(TypedDict, total=False):
     drivers: list[CSINodeDriver]
+
+class CSINodeStatus(TypedDict, total=False):
+    storageHealth: list[StorageHealth]
 
 class CSIPersistentVolumeSource(TypedDict, total=False):
     controllerExpandSecretRef: SecretReference
@@ -384,12 +388,29 @@ class ClusterRoleList(TypedDict, total=False):
     kind: str
     metadata: ListMeta
 
+class ClusterTrustBundle(TypedDict, total=False):
+    apiVersion: str
+    kind: str
+    metadata: ObjectMeta
+    spec: ClusterTrustBundleSpec
+
+class ClusterTrustBundleList(TypedDict, total=False):
+    apiVersion: str
+    items: list[ClusterTrustBundle]
+    kind: str
+    metadata: ListMeta
+
 class ClusterTrustBundleProjection(TypedDict, total=False):
     labelSelector: LabelSelector
     name: str
     optional: bool
     path: str
     signerName: str
+    user: int
+
+class ClusterTrustBundleSpec(TypedDict, total=False):
+    signerName: str
+    trustBundle: str
 
 class ComponentCondition(TypedDict, total=False):
     error: str
@@ -457,6 +478,7 @@ class ConfigMapVolumeSource(TypedDict, total=False):
     items: list[KeyToPath]
     name: str
     optional: bool
+    defaultUser: int
 
 class Container(TypedDict, total=False):
     args: list[str]
@@ -815,6 +837,7 @@ class Device(TypedDict, total=False):
     nodeName: str
     nodeSelector: NodeSelector
     taints: list[DeviceTaint]
+    nodeAllocatableResources: dict[str, NodeAllocatableResource]
 
 class DeviceAllocationConfiguration(TypedDict, total=False):
     opaque: OpaqueDeviceConfiguration
@@ -876,6 +899,11 @@ class DeviceConstraint(TypedDict, total=False):
 class DeviceCounterConsumption(TypedDict, total=False):
     counterSet: str
     counters: dict[str, Counter]
+    compatibilityGroups: list[str]
+
+class DeviceDerivedAttribute(TypedDict, total=False):
+    expression: str
+    name: str
 
 class DeviceRequest(TypedDict, total=False):
     exactly: ExactDeviceRequest
@@ -893,6 +921,7 @@ class DeviceRequestAllocationResult(TypedDict, total=False):
     request: str
     shareID: str
     tolerations: list[DeviceToleration]
+    skipNodeOperations: list[str]
 
 class DeviceSelector(TypedDict, total=False):
     cel: CELDeviceSelector
@@ -905,12 +934,38 @@ class DeviceSubRequest(TypedDict, total=False):
     name: str
     selectors: list[DeviceSelector]
     tolerations: list[DeviceToleration]
+    derivedAttributes: list[DeviceDerivedAttribute]
 
 class DeviceTaint(TypedDict, total=False):
     effect: str
     key: str
     timeAdded: str
     value: str
+
+class DeviceTaintRule(TypedDict, total=False):
+    apiVersion: str
+    kind: str
+    metadata: ObjectMeta
+    spec: DeviceTaintRuleSpec
+    status: DeviceTaintRuleStatus
+
+class DeviceTaintRuleList(TypedDict, total=False):
+    apiVersion: str
+    items: list[DeviceTaintRule]
+    kind: str
+    metadata: ListMeta
+
+class DeviceTaintRuleSpec(TypedDict, total=False):
+    deviceSelector: DeviceTaintSelector
+    taint: DeviceTaint
+
+class DeviceTaintRuleStatus(TypedDict, total=False):
+    conditions: list[Condition]
+
+class DeviceTaintSelector(TypedDict, total=False):
+    device: str
+    driver: str
+    pool: str
 
 class DeviceToleration(TypedDict, total=False):
     effect: str
@@ -933,14 +988,17 @@ class DownwardAPIVolumeFile(TypedDict, total=False):
     mode: int
     path: str
     resourceFieldRef: ResourceFieldSelector
+    user: int
 
 class DownwardAPIVolumeSource(TypedDict, total=False):
     defaultMode: int
     items: list[DownwardAPIVolumeFile]
+    defaultUser: int
 
 class EmptyDirVolumeSource(TypedDict, total=False):
     medium: str
     sizeLimit: str
+    mode: int
 
 class Endpoint(TypedDict, total=False):
     addresses: list[str]
@@ -1120,6 +1178,10 @@ class Eviction(TypedDict, total=False):
     kind: str
     metadata: ObjectMeta
 
+class EvictionResponder(TypedDict, total=False):
+    name: str
+    priority: int
+
 class ExactDeviceRequest(TypedDict, total=False):
     adminAccess: bool
     allocationMode: str
@@ -1128,6 +1190,7 @@ class ExactDeviceRequest(TypedDict, total=False):
     deviceClassName: str
     selectors: list[DeviceSelector]
     tolerations: list[DeviceToleration]
+    derivedAttributes: list[DeviceDerivedAttribute]
 
 class ExecAction(TypedDict, total=False):
     command: list[str]
@@ -1245,6 +1308,7 @@ class GCEPersistentDiskVolumeSource(TypedDict, total=False):
 class GRPCAction(TypedDict, total=False):
     port: int
     service: str
+    mode: str
 
 class GitRepoVolumeSource(TypedDict, total=False):
     directory: str
@@ -1261,6 +1325,10 @@ class GlusterfsVolumeSource(TypedDict, total=False):
     endpoints: str
     path: str
     readOnly: bool
+
+class GroupResource(TypedDict, total=False):
+    group: str
+    resource: str
 
 class GroupSubject(TypedDict, total=False):
     name: str
@@ -1286,6 +1354,7 @@ class HTTPGetAction(TypedDict, total=False):
     path: str
     port: int | str
     scheme: str
+    protocol: str
 
 class HTTPHeader(TypedDict, total=False):
     name: str
@@ -1316,6 +1385,7 @@ class HorizontalPodAutoscalerCondition(TypedDict, total=False):
     reason: str
     status: str
     type: str
+    observedGeneration: int
 
 class HorizontalPodAutoscalerList(TypedDict, total=False):
     apiVersion: str
@@ -1570,6 +1640,12 @@ class JobList(TypedDict, total=False):
     kind: str
     metadata: ListMeta
 
+class JobSchedulingConfiguration(TypedDict, total=False):
+    disruptionMode: WorkloadPodGroupDisruptionMode
+    resourceClaims: list[WorkloadPodGroupResourceClaim]
+    schedulingConstraints: WorkloadPodGroupSchedulingConstraints
+    schedulingPolicy: WorkloadPodGroupSchedulingPolicy
+
 class JobSpec(TypedDict, total=False):
     activeDeadlineSeconds: int
     backoffLimit: int
@@ -1587,6 +1663,7 @@ class JobSpec(TypedDict, total=False):
     suspend: bool
     template: PodTemplateSpec
     ttlSecondsAfterFinished: int
+    scheduling: JobSchedulingConfiguration
 
 class JobStatus(TypedDict, total=False):
     active: int
@@ -1609,6 +1686,7 @@ class KeyToPath(TypedDict, total=False):
     key: str
     mode: int
     path: str
+    user: int
 
 class LabelSelector(TypedDict, total=False):
     matchExpressions: list[LabelSelectorRequirement]
@@ -1953,10 +2031,34 @@ class NodeAffinity(TypedDict, total=False):
     preferredDuringSchedulingIgnoredDuringExecution: list[PreferredSchedulingTerm]
     requiredDuringSchedulingIgnoredDuringExecution: NodeSelector
 
+class NodeAllocatableMappedResources(TypedDict, total=False):
+    name: str
+    quantity: str
+
+class NodeAllocatableMapping(TypedDict, total=False):
+    capacityKey: str
+    capacityMultiplier: str
+    deviceMultiplier: str
+
+class NodeAllocatableOverhead(TypedDict, total=False):
+    perContainer: str
+    perPod: str
+
+class NodeAllocatableOverheadResources(TypedDict, total=False):
+    name: str
+    perContainer: str
+    perPod: str
+
+class NodeAllocatableResource(TypedDict, total=False):
+    mapping: NodeAllocatableMapping
+    overhead: NodeAllocatableOverhead
+
 class NodeAllocatableResourceClaimStatus(TypedDict, total=False):
     containers: list[str]
     resourceClaimName: str
     resources: dict[str, str]
+    mapping: list[NodeAllocatableMappedResources]
+    overhead: list[NodeAllocatableOverheadResources]
 
 class NodeAllocatableResourceMapping(TypedDict, total=False):
     allocationMultiplier: str
@@ -1991,6 +2093,9 @@ class NodeList(TypedDict, total=False):
     kind: str
     metadata: ListMeta
 
+class NodePodPreemptionPolicy(TypedDict, total=False):
+    disableResizePreemption: list[str]
+
 class NodeRuntimeHandler(TypedDict, total=False):
     features: NodeRuntimeHandlerFeatures
     name: str
@@ -2019,6 +2124,7 @@ class NodeSpec(TypedDict, total=False):
     providerID: str
     taints: list[Taint]
     unschedulable: bool
+    podPreemptionPolicy: NodePodPreemptionPolicy
 
 class NodeStatus(TypedDict, total=False):
     addresses: list[NodeAddress]
@@ -2051,6 +2157,7 @@ class NodeSystemInfo(TypedDict, total=False):
     osImage: str
     swap: NodeSwapStatus
     systemUUID: str
+    runningInUserNamespace: bool
 
 class NonResourceAttributes(TypedDict, total=False):
     path: str
@@ -2183,6 +2290,7 @@ class PersistentVolumeClaimStatus(TypedDict, total=False):
     currentVolumeAttributesClassName: str
     modifyVolumeStatus: ModifyVolumeStatus
     phase: str
+    healthStatus: VolumeHealthStatus
 
 class PersistentVolumeClaimTemplate(TypedDict, total=False):
     metadata: ObjectMeta
@@ -2272,6 +2380,39 @@ class PodCertificateProjection(TypedDict, total=False):
     maxExpirationSeconds: int
     signerName: str
     userAnnotations: dict[str, str]
+    user: int
+
+class PodCertificateRequest(TypedDict, total=False):
+    apiVersion: str
+    kind: str
+    metadata: ObjectMeta
+    spec: PodCertificateRequestSpec
+    status: PodCertificateRequestStatus
+
+class PodCertificateRequestList(TypedDict, total=False):
+    apiVersion: str
+    items: list[PodCertificateRequest]
+    kind: str
+    metadata: ListMeta
+
+class PodCertificateRequestSpec(TypedDict, total=False):
+    maxExpirationSeconds: int
+    nodeName: str
+    nodeUID: str
+    podName: str
+    podUID: str
+    serviceAccountName: str
+    serviceAccountUID: str
+    signerName: str
+    stubPKCS10Request: str
+    unverifiedUserAnnotations: dict[str, str]
+
+class PodCertificateRequestStatus(TypedDict, total=False):
+    beginRefreshAt: str
+    certificateChain: str
+    conditions: list[Condition]
+    notAfter: str
+    notBefore: str
 
 class PodCondition(TypedDict, total=False):
     lastProbeTime: str
@@ -2428,6 +2569,7 @@ class PodSpec(TypedDict, total=False):
     tolerations: list[Toleration]
     topologySpreadConstraints: list[TopologySpreadConstraint]
     volumes: list[Volume]
+    evictionResponders: list[EvictionResponder]
 
 class PodStatus(TypedDict, total=False):
     allocatedResources: dict[str, str]
@@ -2451,6 +2593,7 @@ class PodStatus(TypedDict, total=False):
     resourceClaimStatuses: list[PodResourceClaimStatus]
     resources: ResourceRequirements
     startTime: str
+    volumeHealth: list[PodVolumeHealth]
 
 class PodTemplate(TypedDict, total=False):
     apiVersion: str
@@ -2467,6 +2610,11 @@ class PodTemplateList(TypedDict, total=False):
 class PodTemplateSpec(TypedDict, total=False):
     metadata: ObjectMeta
     spec: PodSpec
+
+class PodVolumeHealth(TypedDict, total=False):
+    healthConditions: list[VolumeHealthCondition]
+    lastTransitionTime: str
+    name: str
 
 class PodsMetricSource(TypedDict, total=False):
     metric: MetricIdentifier
@@ -2567,6 +2715,7 @@ class Probe(TypedDict, total=False):
 class ProjectedVolumeSource(TypedDict, total=False):
     defaultMode: int
     sources: list[VolumeProjection]
+    defaultUser: int
 
 class QueuingConfiguration(TypedDict, total=False):
     handSize: int
@@ -2808,6 +2957,8 @@ class ResourceSliceSpec(TypedDict, total=False):
     perDeviceNodeSelection: bool
     pool: ResourcePool
     sharedCounters: list[CounterSet]
+    partitionTypeAttribute: str
+    skipNodeOperations: list[str]
 
 class ResourceStatus(TypedDict, total=False):
     name: str
@@ -2974,6 +3125,7 @@ class SecretVolumeSource(TypedDict, total=False):
     items: list[KeyToPath]
     optional: bool
     secretName: str
+    defaultUser: int
 
 class SecurityContext(TypedDict, total=False):
     allowPrivilegeEscalation: bool
@@ -3055,6 +3207,7 @@ class ServiceAccountTokenProjection(TypedDict, total=False):
     audience: str
     expirationSeconds: int
     path: str
+    user: int
 
 class ServiceBackendPort(TypedDict, total=False):
     name: str
@@ -3231,6 +3384,18 @@ class StorageClassList(TypedDict, total=False):
     kind: str
     metadata: ListMeta
 
+class StorageHealth(TypedDict, total=False):
+    healthConditions: list[StorageHealthCondition]
+    name: str
+
+class StorageHealthCondition(TypedDict, total=False):
+    accessMode: str
+    lastTransitionTime: str
+    message: str
+    reason: str
+    status: str
+    volumeMode: str
+
 class StorageOSPersistentVolumeSource(TypedDict, total=False):
     fsType: str
     readOnly: bool
@@ -3248,6 +3413,26 @@ class StorageOSVolumeSource(TypedDict, total=False):
 class StorageV1TokenRequest(TypedDict, total=False):
     audience: str
     expirationSeconds: int
+
+class StorageVersionMigration(TypedDict, total=False):
+    apiVersion: str
+    kind: str
+    metadata: ObjectMeta
+    spec: StorageVersionMigrationSpec
+    status: StorageVersionMigrationStatus
+
+class StorageVersionMigrationList(TypedDict, total=False):
+    apiVersion: str
+    items: list[StorageVersionMigration]
+    kind: str
+    metadata: ListMeta
+
+class StorageVersionMigrationSpec(TypedDict, total=False):
+    resource: GroupResource
+
+class StorageVersionMigrationStatus(TypedDict, total=False):
+    conditions: list[Condition]
+    resourceVersion: str
 
 class Subject(TypedDict, total=False):
     apiGroup: str
@@ -3314,6 +3499,7 @@ class TokenRequestSpec(TypedDict, total=False):
     audiences: list[str]
     boundObjectRef: BoundObjectReference
     expirationSeconds: int
+    attestations: dict[str, list[str]]
 
 class TokenRequestStatus(TypedDict, total=False):
     expirationTimestamp: str
@@ -3342,6 +3528,9 @@ class Toleration(TypedDict, total=False):
     operator: str
     tolerationSeconds: int
     value: str
+
+class TopologyConstraint(TypedDict, total=False):
+    key: str
 
 class TopologySelectorLabelRequirement(TypedDict, total=False):
     key: str
@@ -3558,6 +3747,15 @@ class VolumeError(TypedDict, total=False):
     message: str
     time: str
 
+class VolumeHealthCondition(TypedDict, total=False):
+    message: str
+    reason: str
+    status: str
+
+class VolumeHealthStatus(TypedDict, total=False):
+    healthConditions: list[VolumeHealthCondition]
+    lastTransitionTime: str
+
 class VolumeMount(TypedDict, total=False):
     mountPath: str
     mountPropagation: str
@@ -3566,6 +3764,7 @@ class VolumeMount(TypedDict, total=False):
     recursiveReadOnly: str
     subPath: str
     subPathExpr: str
+    bindMountOptions: list[str]
 
 class VolumeMountStatus(TypedDict, total=False):
     mountPath: str
@@ -3623,3 +3822,22 @@ class WindowsSecurityContextOptions(TypedDict, total=False):
     gmsaCredentialSpecName: str
     hostProcess: bool
     runAsUserName: str
+
+class WorkloadPodGroupDisruptionMode(TypedDict, total=False):
+    all: dict[str, Any]
+    single: dict[str, Any]
+
+class WorkloadPodGroupGangSchedulingPolicy(TypedDict, total=False):
+    minCount: int
+
+class WorkloadPodGroupResourceClaim(TypedDict, total=False):
+    name: str
+    resourceClaimName: str
+    resourceClaimTemplateName: str
+
+class WorkloadPodGroupSchedulingConstraints(TypedDict, total=False):
+    topology: list[TopologyConstraint]
+
+class WorkloadPodGroupSchedulingPolicy(TypedDict, total=False):
+    basic: dict[str, Any]
+    gang: WorkloadPodGroupGangSchedulingPolicy

@@ -53,8 +53,12 @@ GATES: Final = {
         is_implemented=False,
     ),
     "ClearingNominatedNodeNameAfterBinding": Gate("- off on on on"),
+    "ClusterTrustBundle": Gate("off off off off on", resource="clustertrustbundles.certificates.k8s.io"),
     "ClusterTrustBundleProjection": Gate(
-        "off off off off off", fields="PodSpec.volumes.*.projected.sources.*.clusterTrustBundle", is_implemented=False
+        "off off off off on",
+        fields="PodSpec.volumes.*.projected.sources.*.clusterTrustBundle",
+        needs="ClusterTrustBundle",
+        resource="clustertrustbundles.certificates.k8s.io",
     ),
     "ComponentFlagz": Gate("off off off on on"),
     "ComponentStatusz": Gate("off off off on on"),
@@ -87,6 +91,9 @@ GATES: Final = {
     ),
     "DRADeviceCompatibilityGroups": Gate(
         "- - - - off", fields="Device.consumesCounters.*.compatibilityGroups", is_implemented=False
+    ),
+    "DRADeviceTaintRules": Gate(
+        "- - off off on", needs="DRADeviceTaints", resource="devicetaintrules.resource.k8s.io"
     ),
     "DRADeviceTaints": Gate(
         "off off off on on", fields="Device.taints DeviceRequest.tolerations", needs="DynamicResourceAllocation"
@@ -204,7 +211,9 @@ GATES: Final = {
     "NodeLogQuery": Gate("off off off ON ON"),
     "PersistentVolumeClaimUnusedSinceTime": Gate("- - - off on"),
     "PodCertificateRequest": Gate(
-        "- off off off off", fields="PodSpec.volumes.*.projected.sources.*.podCertificate", is_implemented=False
+        "- off off off on",
+        fields="PodSpec.volumes.*.projected.sources.*.podCertificate",
+        resource="podcertificaterequests.certificates.k8s.io",
     ),
     "PodLevelResources": Gate("off on on on on", fields="PodSpec.resources"),
     "PodLevelResourcesFixDefaulting": Gate("- - - - on"),
@@ -228,6 +237,7 @@ GATES: Final = {
     "ServiceCIDRStatusFieldWiping": Gate("- - - on on"),
     "SizeBasedListCostEstimate": Gate("- on on on on"),
     "StorageCapacityScoring": Gate("off off off off on"),
+    "StorageVersionMigrator": Gate("off off off off on", resource="storageversionmigrations.storagemigration.k8s.io"),
     "StrictIPCIDRValidation": Gate("off off off on on"),
     "TokenRequestServiceAccountUIDValidation": Gate("- on on on on"),
     "UserNamespacesSupport": Gate("on on on ON ON", fields="PodSpec.hostUsers"),

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from argosy.control_plane.controllers.access.certificates import CertificateController
 from argosy.control_plane.controllers.access.cluster_role import ClusterRoleAggregationController
+from argosy.control_plane.controllers.access.pod_certificates import PodCertificateRequestCleaner
 from argosy.control_plane.controllers.access.root_ca import RootCaController
 from argosy.control_plane.controllers.access.service_account import ServiceAccountController, TokenController
+from argosy.control_plane.controllers.access.trust_bundle import TrustBundlePublisher
 from argosy.control_plane.controllers.base import Controller
 from argosy.control_plane.controllers.daemonset.controller import DaemonSetController
 from argosy.control_plane.controllers.deployment.controller import DeploymentController
@@ -38,6 +40,7 @@ from argosy.control_plane.controllers.service.endpointslice_mirroring import End
 from argosy.control_plane.controllers.service.load_balancer import ServiceLbController
 from argosy.control_plane.controllers.service.service_cidr import ServiceCidrController
 from argosy.control_plane.controllers.statefulset.controller import StatefulSetController
+from argosy.control_plane.controllers.storage_migration.controller import StorageVersionMigrator
 from argosy.control_plane.controllers.volume.attach_detach import AttachDetachController
 from argosy.control_plane.controllers.volume.binder import VolumeBinder
 from argosy.control_plane.controllers.volume.ephemeral import EphemeralVolumeController
@@ -71,6 +74,8 @@ ALL_CONTROLLERS: tuple[type[Controller], ...] = (
     RootCaController,
     ClusterRoleAggregationController,
     CertificateController,
+    TrustBundlePublisher,
+    PodCertificateRequestCleaner,
     DisruptionController,
     VolumeBinder,
     PvcProtectionController,
@@ -87,9 +92,17 @@ ALL_CONTROLLERS: tuple[type[Controller], ...] = (
     ResourceQuotaController,
     ServiceCidrController,
     ServiceLbController,
+    StorageVersionMigrator,
     PodFaultController,
     GarbageCollector,
 )
+
+CONTROLLER_GATES: dict[type[Controller], str] = {
+    PodCertificateRequestCleaner: "PodCertificateRequest",
+    StorageVersionMigrator: "StorageVersionMigrator",
+    TrustBundlePublisher: "ClusterTrustBundle",
+}
+"""The feature gates without which these controllers do not run."""
 
 
 def controllers_with_snapshots() -> tuple[type[Controller], ...]:

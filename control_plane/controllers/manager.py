@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from argosy import versions
 from argosy.client import Client
-from argosy.control_plane.controllers.all import ALL_CONTROLLERS, controllers_with_snapshots
+from argosy.control_plane.controllers.all import ALL_CONTROLLERS, CONTROLLER_GATES, controllers_with_snapshots
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.config import Config
 from argosy.controller import run_controllers
@@ -70,7 +70,7 @@ def select_controllers(
 ) -> list[type[Controller]]:
     """Return the controllers that `--controllers` selects: names, `*` for all, or `-NAME` to exclude one.
 
-    Raises ValueError for an unknown name.
+    A controller whose feature gate is off is left out. Raises ValueError for an unknown name.
     """
     available = controllers_with_snapshots() if snapshots else ALL_CONTROLLERS
     if chaos_mesh:
@@ -84,4 +84,5 @@ def select_controllers(
     for name in names:
         if name != "*" and name.removeprefix("-") not in by_name:
             raise ValueError(f"--controllers: unknown controller {name.removeprefix('-')}")
-    return [kind for name, kind in by_name.items() if (name in names or "*" in names) and f"-{name}" not in names]
+    chosen = [kind for name, kind in by_name.items() if (name in names or "*" in names) and f"-{name}" not in names]
+    return [kind for kind in chosen if kind not in CONTROLLER_GATES or versions.is_enabled(CONTROLLER_GATES[kind])]

@@ -17,6 +17,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
+from argosy import versions
 from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, DefinitionCatalog, ref_name
 from argosy.kinds import BUILTIN_KINDS
 from argosy.objects.types import JsonObject
@@ -63,16 +64,33 @@ class TypedObjectList(ObjectList, Generic[T]):
 
 def render_files() -> dict[str, str]:
     """Return the text of each generated file by its name."""
-    catalog = DefinitionCatalog.load(BUILTIN_KINDS)
-    resources = _resource_definitions(catalog)
-    names = _type_names(catalog.definitions, set(resources.values()))
+    definitions, resources = _load_all_versions()
+    names = _type_names(definitions, set(resources.values()))
     listed = textwrap.fill(" ".join(sorted(names.values())), 118)
     files = {
-        "__init__.pyi": "\n".join(_kinds_stub(catalog.definitions, names)),
+        "__init__.pyi": "\n".join(_kinds_stub(definitions, names)),
         "handles.pyi": "\n".join(_handles_stub({plural: names[each] for plural, each in resources.items()})),
         "names.py": f'"""The names that `argosy.typed` exports. {NOTICE}"""\n\nNAMES = """\n{listed}\n"""\n',
     }
     return {name: _tidy(name, text) for name, text in files.items()}
+
+
+def _load_all_versions() -> tuple[dict[str, JsonObject], dict[str, str]]:
+    """Return the definitions of the default and later Kubernetes versions merged, and their names by resource."""
+    definitions: dict[str, JsonObject] = {}
+    resources: dict[str, str] = {}
+    active = versions.current()
+    try:
+        for version in versions.VERSIONS[versions.VERSIONS.index(versions.DEFAULT_VERSION) :]:
+            versions.activate(versions.FeatureSet(version))
+            catalog = DefinitionCatalog.load(BUILTIN_KINDS)
+            resources |= _resource_definitions(catalog)
+            for name, definition in catalog.definitions.items():
+                fields = definitions.get(name, {}).get("properties", {}) | definition.get("properties", {})
+                definitions[name] = definition | ({"properties": fields} if fields else {})
+    finally:
+        versions.activate(active)
+    return definitions, resources
 
 
 def _tidy(name: str, text: str) -> str:

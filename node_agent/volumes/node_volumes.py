@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.base.errors import describe_error
 from argosy.host import Clock
 from argosy.node_agent.machine.machine import NodeContext, ObjectSource
@@ -21,6 +21,7 @@ from argosy.node_agent.pod_spec.environment import PodRuntimeInfo, expand_variab
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import Device, FilesystemMount, Mount, MountPropagation
 from argosy.node_agent.volumes import atomic, mounts, nfs, subpath
+from argosy.node_agent.volumes.certificates.sources import CertificateSources
 from argosy.node_agent.volumes.csi.source import POD_DEVICES_DIR, POD_VOLUMES_DIR, LazyCsiManager
 from argosy.node_agent.volumes.empty_dir import disk_usage_bytes
 from argosy.node_agent.volumes.source import VolumeContext, VolumePlugin, is_read_only
@@ -117,6 +118,8 @@ class NodeVolumes:
         self._objects = objects
         self._clock = clock
         self._tokens = TokenCache(objects, clock)
+        has_certificates = any(map(versions.is_enabled, ("ClusterTrustBundleProjection", "PodCertificateRequest")))
+        self._certificates = CertificateSources(links) if links is not None and has_certificates else None
         self._paths: dict[tuple[str, str], str] = {}
         """Paths on the node by pod uid and volume name."""
         self._local_users: dict[str, dict[str, int | None]] = {}
@@ -124,9 +127,8 @@ class NodeVolumes:
         """NFS volumes are measured separately, so that local ones are still reported while a server is down."""
 
     async def run(self) -> None:
-        """Run the management of CSI volumes until cancelled, or return at once if this node has no CSI support."""
-        if self._csi is not None:
-            await self._csi.run()
+        """Manage CSI volumes and certificates until cancelled, or return at once if this node supports neither."""
+        await asyncio.gather(*(each.run() for each in (self._csi, self._certificates) if each is not None))
 
     async def set_up(
         self, pod: JsonObject, runtime_info: PodRuntimeInfo, warn: WarningRecorder | None = None
@@ -137,6 +139,8 @@ class NodeVolumes:
         The error raised then is marked `stale`, so that the pod can keep running.
         """
         stale: VolumeError | None = None
+        if self._certificates is not None:
+            await self._certificates.certificates.sync(pod, warn or (lambda _reason, _message: None))
         for volume in storage.used_volumes(pod):
             source = find_volume_plugin(volume)
             name, uid = str(volume["name"]), meta.uid(pod)
@@ -146,7 +150,17 @@ class NodeVolumes:
             is_new = (uid, name) not in self._paths and not _has_begun(pod)
             node = (self._objects, self._tokens, self._clock)
             context = VolumeContext(
-                pod, volume, path, runtime_info, *node, is_new, warn, self._csi, self._local_users, self._links
+                pod,
+                volume,
+                path,
+                runtime_info,
+                *node,
+                is_new,
+                warn,
+                self._csi,
+                self._local_users,
+                self._links,
+                self._certificates,
             )
             try:
                 self._paths[uid, name] = await self._one(source, context)
@@ -327,10 +341,11 @@ class NodeVolumes:
         return found
 
     def next_refresh_s(self, pod: JsonObject) -> float | None:
-        """Return the seconds until one of the pod's service account tokens must be renewed, or None if it has
-        none.
-        """
-        return self._tokens.renew_in_s(meta.uid(pod))
+        """Return the seconds until one of the pod's tokens or certificates is due, or None if it has none."""
+        delays = [self._tokens.renew_in_s(meta.uid(pod))]
+        if self._certificates is not None:
+            delays.append(self._certificates.certificates.next_sync_s(meta.uid(pod)))
+        return min((delay for delay in delays if delay is not None), default=None)
 
     async def release_csi_volumes(self, pod_uid: str, warn: WarningRecorder) -> None:
         """Unmount the pod's subPaths and have the CSI drivers unpublish its volumes. The pod also stops counting as a
@@ -358,12 +373,14 @@ class NodeVolumes:
             await asyncio.to_thread(lambda: mounts.unmount_all(directory) if os.path.isdir(directory) else None)
 
     async def tear_down(self, pod_uid: str) -> None:
-        """Start unpublishing the pod's CSI volumes, discard its tokens, and delete its volume directories."""
+        """Start unpublishing the pod's CSI volumes, discard its credentials, and delete its volume directories."""
         if self._manager is not None:
             await self._hide_sub_paths(pod_uid)
             self._manager.start_unpublishing(pod_uid)
         self._leave_local(pod_uid)
         self._tokens.forget(pod_uid)
+        if self._certificates is not None:
+            self._certificates.forget(pod_uid)
         for key in [key for key in self._paths if key[0] == pod_uid]:
             del self._paths[key]
         await asyncio.to_thread(_delete, os.path.join(self._pods, pod_uid))

@@ -104,12 +104,18 @@ def downward_payload(context: VolumeContext, source: JsonObject, mode: int) -> d
 
 
 async def token_payload(context: VolumeContext, source: JsonObject, mode: int) -> dict[str, ProjectedFile]:
-    """Return the file that holds a projected service account token. It is private to the pod's user and fsGroup if
-    either is set.
-    """
+    """Return the file that holds a projected service account token."""
     expiration_s = int(source.get("expirationSeconds") or DEFAULT_TOKEN_EXPIRATION_S)
     token = await context.tokens.get(context.pod, str(source.get("audience") or ""), expiration_s)
+    return private_payload(context, {str(source["path"]): token.encode()}, mode)
+
+
+def private_payload(context: VolumeContext, contents: Mapping[str, bytes], mode: int) -> dict[str, ProjectedFile]:
+    """Return files that are private to the pod's user and fsGroup if either is set, and otherwise have `mode`."""
     user = context.fs_user
     if context.fs_group is not None or user is not None:
         mode = 0o600
-    return {validate_relative_path(context, str(source["path"])): ProjectedFile(token.encode(), mode, user or 0)}
+    return {
+        validate_relative_path(context, path): ProjectedFile(content, mode, user or 0)
+        for path, content in contents.items()
+    }

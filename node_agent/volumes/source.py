@@ -11,6 +11,7 @@ from argosy.node_agent.machine.machine import NodeContext, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import VolumeError, WarningRecorder
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
+from argosy.node_agent.volumes.certificates.sources import CertificateSources
 from argosy.node_agent.volumes.tokens import TokenCache
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -54,6 +55,7 @@ class VolumeContext:
     local_users: dict[str, dict[str, int | None]] = field(default_factory=dict)
     """For each `local` volume's path, the UIDs and fsGroups of the pods that use it, in order of arrival."""
     links: NodeContext | None = None
+    certificates: CertificateSources | None = None
 
     @property
     def name(self) -> str:

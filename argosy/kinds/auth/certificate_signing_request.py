@@ -8,7 +8,8 @@ import re
 
 from argosy.kinds import columns
 from argosy.kinds.kind import AGE_COLUMN, Kind, Subresource, preserve_status, reset_status, status_subresource
-from argosy.objects import durations, names
+from argosy.kinds.signer_rules import validate_signer_name
+from argosy.objects import durations
 from argosy.objects.errors import (
     FieldError,
     duplicate,
@@ -37,21 +38,6 @@ KEY_USAGES = frozenset(
 )  # fmt: skip
 
 
-def _validate_signer(name: str) -> list[FieldError]:
-    path = "spec.signerName"
-    if not name:
-        return [required(path)]
-    domain, slash, rest = name.partition("/")
-    if not slash or "/" in rest or not domain or not rest:
-        return [
-            invalid_value(
-                path, name, "must be a fully qualified domain and path of the form 'example.com/signer-name'"
-            )
-        ]
-    problems = names.check_dns_subdomain(domain) + names.check_domain_segments(domain)
-    return [invalid_value(path, domain, text) for text in problems]
-
-
 def validate(obj: JsonObject) -> list[FieldError]:
     """Validate a CSR's PEM request, key usages, signer name and expirationSeconds."""
     spec = obj.get("spec") or {}
@@ -72,7 +58,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
             errors.append(not_supported(f"spec.usages[{index}]", usage, sorted(KEY_USAGES)))
         if index in again:
             errors.append(duplicate(f"spec.usages[{index}]", usage))
-    errors += _validate_signer(spec.get("signerName", ""))
+    errors += validate_signer_name(spec.get("signerName", ""), "spec.signerName")
     lifetime = spec.get("expirationSeconds")
     if isinstance(lifetime, int) and lifetime < MIN_EXPIRATION_S:
         detail = "may not specify a duration less than 600 seconds (10 minutes)"

@@ -5,6 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from argosy.kinds.label_rules import validate_template_metadata
+from argosy.kinds.pod.certificate_sources import (
+    CERTIFICATE_PATH_FIELDS,
+    validate_certificate_source,
+    validate_trust_bundle_source,
+)
 from argosy.kinds.pod.remote_volumes import validate_iscsi_name, validate_remote_volume
 from argosy.kinds.volume_claim_spec import validate_spec as validate_claim_spec
 from argosy.objects import names, quantity
@@ -197,6 +202,19 @@ def _validate_token(source: JsonObject, path: str, volume_path: str) -> list[Fie
     return errors
 
 
+def _validate_own_files(
+    source: JsonObject, fields: tuple[str, ...], path: str, volume_path: str, files: set[str]
+) -> list[FieldError]:
+    """Validate the file paths in these fields of a projected source, and add them to the volume's `files`."""
+    errors: list[FieldError] = []
+    for field in filter(source.get, fields):
+        errors += validate_file_path(source[field], f"{path}.{field}")
+        if source[field] in files:
+            errors.append(invalid_value(volume_path, source[field], "conflicting duplicate paths"))
+        files.add(source[field])
+    return errors
+
+
 def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
     errors = validate_file_mode(source.get("defaultMode"), f"{path}.defaultMode")
     files: set[str] = set()
@@ -215,6 +233,12 @@ def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
                 errors += _validate_downward(part, f"{where}.{name}")
             elif name == "serviceAccountToken":
                 errors += _validate_token(part, f"{where}.{name}", path)
+            elif name == "clusterTrustBundle":
+                errors += validate_trust_bundle_source(part, f"{where}.{name}")
+                errors += _validate_own_files(part, ("path",), f"{where}.{name}", path, files)
+            elif name == "podCertificate":
+                errors += validate_certificate_source(part, f"{where}.{name}")
+                errors += _validate_own_files(part, CERTIFICATE_PATH_FIELDS, f"{where}.{name}", path, files)
             for file in filter(None, (each.get("path") for each in part.get("items") or ())):
                 if file in files:
                     errors.append(invalid_value(path, part.get("name", file), "conflicting duplicate paths"))

@@ -22,6 +22,11 @@ WARNING_BY_REMOVED_SOURCE: Final = {
 }
 MAX_OVERLAP_WARNINGS: Final = 100
 """The number of overlaps after which the search stops, because further warnings would not be shown."""
+_CERTIFICATE_FILES: Final = {
+    "certificateChainPath": "chain",
+    "keyPath": "key",
+    "credentialBundlePath": "credential bundle",
+}
 _WITH_FILES: Final = (
     ("configMap", "ConfigMap", "name"),
     ("secret", "Secret", "secretName"),
@@ -104,7 +109,12 @@ def _projected_files(source: JsonObject) -> list[_File]:
     if bundle:
         owner = f'ClusterTrustBundle "{bundle.get("name") or bundle.get("signerName", "")}"'
         return [_File(str(bundle.get("path", "")).rstrip("/"), owner)]
-    return []
+    certificate = source.get("podCertificate") or {}
+    return [
+        _File(certificate[field].rstrip("/"), f"PodCertificate {content}")
+        for field, content in _CERTIFICATE_FILES.items()
+        if certificate.get(field)
+    ]
 
 
 def _overlap_warnings(where: str, files: Sequence[_File]) -> list[str]:

@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import taint_rules
 from argosy.scheduling.node_affinity import selector_matches
 
 PoolId = tuple[str, str]
@@ -95,8 +96,10 @@ def _counters(sets: Iterable[JsonObject] | None, name_field: str) -> Counters:
 class ParsedSlice:
     """A ResourceSlice, parsed into its pool, devices and shared counters."""
 
-    def __init__(self, obj: JsonObject) -> None:
-        spec = meta.spec(obj)
+    def __init__(self, obj: JsonObject, rules: Iterable[JsonObject] = ()) -> None:
+        """Parse a ResourceSlice, and add the taints of these DeviceTaintRules to the devices that they select."""
+        spec = meta.spec(taint_rules.with_rule_taints(obj, rules))
+        self.published = obj
         self.name = meta.name(obj)
         self.pool: PoolId = (spec["driver"], spec["pool"]["name"])
         self.generation: int = spec["pool"].get("generation") or 0
@@ -187,6 +190,7 @@ class PoolIndex:
 
     def __init__(self) -> None:
         self._slices: dict[str, ParsedSlice] = {}
+        self._rules: dict[str, JsonObject] = {}
         self._by_pool: dict[PoolId, dict[str, ParsedSlice]] = {}
         self._by_scope: dict[NodeScope, dict[str, ParsedSlice]] = {}
         self._views: dict[PoolId, dict[frozenset[NodeScope], Pool | None]] = {}
@@ -195,7 +199,7 @@ class PoolIndex:
 
     def put(self, obj: JsonObject) -> set[NodeScope]:
         """Add or update a ResourceSlice, and return the sets of nodes that the change may affect."""
-        affected, new = self.remove(meta.name(obj)), ParsedSlice(obj)
+        affected, new = self.remove(meta.name(obj)), ParsedSlice(obj, self._rules.values())
         self._slices[new.name] = new
         self._by_pool.setdefault(new.pool, {})[new.name] = new
         self._views.pop(new.pool, None)
@@ -221,6 +225,22 @@ class PoolIndex:
                 del self._by_scope[scope]
                 self.selectors.pop(scope, None)
         return affected
+
+    def put_rule(self, rule: JsonObject) -> set[NodeScope]:
+        """Add or update a DeviceTaintRule, and return the sets of nodes that the change may affect."""
+        old = self._rules.get(meta.name(rule), {})
+        self._rules[meta.name(rule)] = rule
+        return self._parse_again(old, rule)
+
+    def remove_rule(self, name: str) -> set[NodeScope]:
+        """Remove a DeviceTaintRule by name, and return the sets of nodes that the change may affect."""
+        return self._parse_again(self._rules.pop(name, {}))
+
+    def _parse_again(self, *rules: JsonObject) -> set[NodeScope]:
+        """Update the taints in the pools that these rules select."""
+        pools = [pool for pool in self._by_pool if any(taint_rules.selects(rule, *pool) for rule in rules)]
+        published = [item.published for pool in pools for item in self._by_pool[pool].values()]
+        return {scope for obj in published for scope in self.put(obj)}
 
     def node_scopes_of_pool(self, pool: PoolId) -> set[NodeScope]:
         """Return the sets of nodes that can access the devices of a pool."""

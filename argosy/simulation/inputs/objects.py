@@ -47,7 +47,7 @@ _REASONS: Final = {
     "TriggerAuthentication": "Triggers read the simulated load, and need no credentials.",
     "ClusterTriggerAuthentication": "Triggers read the simulated load, and need no credentials.",
     **dict.fromkeys(
-        ("DeviceClass", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice"),
+        ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice"),
         "Dynamic resource allocation is not simulated. Give nodes extended resources instead.",
     ),
 }

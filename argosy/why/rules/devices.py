@@ -111,6 +111,8 @@ def diagnose_resource_claim(snapshot: Snapshot, claim: JsonObject) -> RuleResult
 def _inventory(snapshot: Snapshot) -> tuple[list[Sequence[Pool]], requests.AllocationContext]:
     """Return the device pools that each node can use, and what is allocated already."""
     pools, usage = PoolIndex(), DeviceUsage()
+    for each in snapshot.list_objects("DeviceTaintRule"):
+        pools.put_rule(each)
     for each in snapshot.list_objects("ResourceSlice"):
         pools.put(each)
     for each in snapshot.list_objects(RESOURCE_CLAIM_KIND):

@@ -10,7 +10,6 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.base.well_known import OLD_KUBELETS_ROLE
-from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
 from argosy.control_plane.apiserver.bootstrap.role_rules import (
     RBAC_GROUP,
     READ_VERBS,
@@ -385,10 +384,6 @@ CLUSTER_ROLE_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
         "system:service-account-issuer-discovery",
         ("Group:system:serviceaccounts",),
     ),
-    **{
-        f"argosy:controllers:{name}": (f"system:controller:{name}", ("User:system:kube-controller-manager",))
-        for name in CONTROLLER_ROLES
-    },
 }
 
 _SYSTEM: Final = "kube-system"

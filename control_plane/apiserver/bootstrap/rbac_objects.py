@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy import versions
 from argosy.base.well_known import OLD_KUBELETS_ROLE
 from argosy.control_plane.apiserver.access.auth.node_authorizer import NODES_GROUP
 from argosy.control_plane.apiserver.access.auth.policy_rules import uncovered_rules
 from argosy.control_plane.apiserver.background import loopback
-from argosy.control_plane.apiserver.bootstrap import default_roles
+from argosy.control_plane.apiserver.bootstrap import default_roles, gated_roles
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
 from argosy.control_plane.apiserver.bootstrap.role_rules import RBAC_GROUP
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
@@ -95,10 +96,13 @@ def _object(kind: str, metadata: JsonObject, **fields: object) -> JsonObject:
     return {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": kind, "metadata": metadata, **fields}
 
 
+def _controller_roles() -> gated_roles.Roles:
+    return gated_roles.with_enabled_rules(CONTROLLER_ROLES, gated_roles.CONTROLLER_ROLES)
+
+
 def _cluster_roles() -> list[JsonObject]:
-    found = [
-        _object("ClusterRole", _meta(name), rules=list(rules)) for name, rules in default_roles.CLUSTER_ROLES.items()
-    ]
+    roles = gated_roles.with_enabled_rules(default_roles.CLUSTER_ROLES, gated_roles.CLUSTER_ROLES)
+    found = [_object("ClusterRole", _meta(name), rules=list(rules)) for name, rules in roles.items()]
     for name, (into, rules) in default_roles.AGGREGATED_ROLES.items():
         label = {f"rbac.authorization.k8s.io/aggregate-to-{into}": "true"}
         found.append(_object("ClusterRole", _meta(name, labels=label), rules=list(rules)))
@@ -114,7 +118,7 @@ def _cluster_roles() -> list[JsonObject]:
                 rules=default_roles.initial_aggregated_rules(name),
             )
         )
-    for name, rules in CONTROLLER_ROLES.items():
+    for name, rules in _controller_roles().items():
         found.append(_object("ClusterRole", _meta(f"system:controller:{name}"), rules=list(rules)))
     return found
 
@@ -133,22 +137,22 @@ def _subject(text: str) -> JsonObject:
 
 
 def _cluster_bindings() -> list[JsonObject]:
-    found = [
+    bindings = dict(default_roles.CLUSTER_ROLE_BINDINGS)
+    for gate in filter(versions.is_enabled, gated_roles.CLUSTER_ROLE_BINDINGS):
+        bindings |= {role: (role, subjects) for role, subjects in gated_roles.CLUSTER_ROLE_BINDINGS[gate].items()}
+    for name in _controller_roles():
+        role = f"system:controller:{name}"
+        bindings[f"argosy:controllers:{name}"] = (role, ("User:system:kube-controller-manager",))
+        bindings[role] = (role, (f"ServiceAccount:kube-system/{name}",))
+    return [
         _object(
             "ClusterRoleBinding",
             _meta(name),
             roleRef=_reference("ClusterRole", role),
             subjects=[_subject(item) for item in subjects],
         )
-        for name, (role, subjects) in default_roles.CLUSTER_ROLE_BINDINGS.items()
+        for name, (role, subjects) in bindings.items()
     ]
-    for name in CONTROLLER_ROLES:
-        full = f"system:controller:{name}"
-        subject = _subject(f"ServiceAccount:kube-system/{name}")
-        found.append(
-            _object("ClusterRoleBinding", _meta(full), roleRef=_reference("ClusterRole", full), subjects=[subject])
-        )
-    return found
 
 
 def _roles() -> list[JsonObject]:

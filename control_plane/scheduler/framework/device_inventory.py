@@ -1,4 +1,4 @@
-"""The scheduler's view of DeviceClasses, ResourceSlices and ResourceClaims, including its own pending writes.
+"""The scheduler's view of DeviceClasses, ResourceSlices, taint rules and ResourceClaims, with its pending writes.
 
 The informers start with the first pod that may need devices, so a cluster without such pods pays nothing.
 """
@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
+from argosy import versions
 from argosy.client import Client
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowMask
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
@@ -81,14 +82,15 @@ class DeviceInventory:
         await self._wanted.wait()
         of, client = self._factory.of, self._client
         classes, slices, self._claims = of(client.deviceclasses), of(client.resourceslices), of(client.resourceclaims)
-        for informer in (classes, slices, self._claims):
+        handlers = [(classes, self._class_put, self._class_gone)]
+        if versions.is_enabled("DRADeviceTaintRules"):
+            handlers.append((of(client.devicetaintrules), self._rule_put, self._rule_gone))
+        handlers.append((slices, self._slice_put, self._slice_gone))
+        for informer in (*(each[0] for each in handlers), self._claims):
             await informer.wait_synced()
         self._pods.add_index(POD_INDEX, claims.claim_keys)
         of(client.nodes).add_handler(added=self._node_put, updated=self._node_updated)
-        for informer, put, gone in (
-            (classes, self._class_put, self._class_gone),
-            (slices, self._slice_put, self._slice_gone),
-        ):
+        for informer, put, gone in handlers:
             informer.add_handler(added=put, updated=_when_spec_changes(put), deleted=gone)
         self._claims.add_handler(added=self._claim_put, updated=self._claim_updated, deleted=self._claim_gone)
         self.is_ready = True
@@ -143,6 +145,14 @@ class DeviceInventory:
     def _classes_changed(self) -> None:
         self.extended_resources = extended.device_classes_by_resource(self._classes.values())
         self._mark_changed([NodeScope()])
+        self._freed()
+
+    def _rule_put(self, obj: JsonObject) -> None:
+        self._mark_changed(self.pools.put_rule(obj))
+        self._freed()
+
+    def _rule_gone(self, obj: JsonObject) -> None:
+        self._mark_changed(self.pools.remove_rule(meta.name(obj)))
         self._freed()
 
     def _slice_put(self, obj: JsonObject) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from argosy import versions
 from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import (
     NO_OPINION,
@@ -124,6 +125,10 @@ class NodeAuthorizer:
             )
         if (action.group, action.resource) == ("coordination.k8s.io", "leases"):
             return self._lease(node, action)
+        if (action.group, action.full_resource) == ("certificates.k8s.io", "clustertrustbundles"):
+            return AuthzDecision(action.verb in READ_VERBS and versions.is_enabled("ClusterTrustBundle"))
+        if (action.group, action.resource) == ("certificates.k8s.io", "podcertificaterequests"):
+            return self._pod_certificate_request(node, action)
         return AuthzDecision(policy_rules.any_rule_allows(NODE_RULES, action))
 
     def _non_mirror_pods(self, node: str, namespace: str) -> Iterator[JsonObject]:
@@ -245,6 +250,24 @@ class NodeAuthorizer:
         is_own = found is not None and meta.spec(found.obj).get("nodeName") == node
         if action.verb == "create" or (is_own and action.verb in ("get", "update", "patch", "delete")):
             return AuthzDecision(not action.subresource)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
+
+    def _pod_certificate_request(self, node: str, action: AuthzAttributes) -> AuthzDecision:
+        """Allow a node to read its own PodCertificateRequests, and to create any, which admission then checks."""
+        if not versions.is_enabled("PodCertificateRequest"):
+            return NO_OPINION
+        if action.subresource:
+            return AuthzDecision(False, "nodes may not access the status subresource of PodCertificateRequests")
+        if action.verb in ("list", "watch"):
+            if exact_selector_value(action.field_selector, "spec.nodeName") == node:
+                return AuthzDecision(True)
+            return AuthzDecision(False, "can only list/watch podcertificaterequests with nodeName field selector")
+        if action.verb != "get":
+            return AuthzDecision(action.verb == "create")
+        served = self._resources.require(action.group, action.resource)
+        found = served.cache.get(served.cache_key(action.namespace, action.name))
+        if found is not None and meta.spec(found.obj).get("nodeName") == node:
+            return AuthzDecision(True)
         return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
     def _token(self, node: str, action: AuthzAttributes) -> AuthzDecision:

@@ -16,6 +16,7 @@ _INFORMED_RESOURCES: Final = {
     "admissionregistration.k8s.io": "mutatingadmissionpolicies mutatingadmissionpolicybindings "
     "mutatingwebhookconfigurations validatingadmissionpolicies validatingadmissionpolicybindings "
     "validatingwebhookconfigurations",
+    "certificates.k8s.io": "podcertificaterequests",
     "discovery.k8s.io": "endpointslices",
     "flowcontrol.apiserver.k8s.io": "flowschemas prioritylevelconfigurations",
     "networking.k8s.io": "ingressclasses ipaddresses servicecidrs",

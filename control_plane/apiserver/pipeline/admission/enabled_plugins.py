@@ -17,9 +17,11 @@ ALWAYS_ENABLED_PLUGINS: Final = frozenset(
         "ComponentWarnings",
         "CustomResourceDefinitions",
         "Devices",
+        "PodCertificateValidation",
         "PodResizeValidator",
         "RBACEscalation",
         "ServiceAddresses",
+        "TrustBundleValidation",
         "ValidatingAdmissionPolicyWrites",
         "WebhookConfigurations",
     }

@@ -6,6 +6,11 @@ from argosy import versions
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
 from argosy.control_plane.apiserver.config import Config
+from argosy.control_plane.apiserver.pipeline.admission.certificates.pod_certificates import PodCertificateValidation
+from argosy.control_plane.apiserver.pipeline.admission.certificates.trust_bundles import (
+    ClusterTrustBundleAttest,
+    TrustBundleValidation,
+)
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionPlugin
 from argosy.control_plane.apiserver.pipeline.admission.enabled_plugins import select_enabled_plugins
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
@@ -56,6 +61,7 @@ from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
 from argosy.host import Host
 
 PLUGIN_GATES = {
+    ClusterTrustBundleAttest.name: "ClusterTrustBundle",
     MutatingPolicyAdmission.name: "MutatingAdmissionPolicy",
     PodResizeValidator.name: "PodResizeAdmission",
     PodTopologyLabels.name: "PodTopologyLabelsAdmission",
@@ -83,7 +89,7 @@ def build_admission_plugins(
         NamespaceLifecycle(resources, store),
         LimitRanger(resources),
         ServiceAccountAdmission(resources, store, host.rng),
-        NodeRestriction(resources),
+        NodeRestriction(resources, authorization),
         TaintNodesByCondition(),
         PodSecurity(resources),
         PriorityAdmission(resources),
@@ -99,6 +105,9 @@ def build_admission_plugins(
         NodeDeclaredFeatureValidator(resources),
         PodResizeValidator(resources),
         CsrAdmission(authorization),
+        TrustBundleValidation(),
+        ClusterTrustBundleAttest(authorization),
+        PodCertificateValidation(authorization, host.clock),
         RbacEscalationAdmission(rbac, authorization),
         ChaosMeshAdmission(resources, authorization),
         ComponentWarnings(),

@@ -3,7 +3,6 @@
 import re
 from pathlib import Path
 
-from argosy.control_plane.apiserver.types.schema import added_types
 from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, ref_name
 from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.gated_fields import expand_paths
@@ -37,8 +36,7 @@ def test_every_field_and_resource_exists() -> None:
         for name, definition in definitions.items()
         for field in definition.get("properties", ())
     }
-    resources = [*((kind.group, kind.plural) for kind in BUILTIN_KINDS), *added_types.KINDS.values()]
-    assert set(RESOURCES) <= {f"{plural}.{group}" for group, plural in resources}
+    assert set(RESOURCES) <= {f"{kind.plural}.{kind.group}" for kind in BUILTIN_KINDS}
 
 
 def test_code_reads_every_entry_without_fields_and_no_other_name() -> None:

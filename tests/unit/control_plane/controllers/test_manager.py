@@ -118,7 +118,12 @@ async def test_standby_manager_takes_over_from_a_dead_leader(cluster: Cluster) -
     assert lease is not None and lease["spec"]["holderIdentity"] == "two"
 
 
-def test_controllers_are_selected_by_name() -> None:
+def test_a_controller_whose_gate_is_off_does_not_run() -> None:
+    assert select_controllers(["storage-version-migrator-controller"]) == []
+
+
+def test_controllers_are_selected_by_name(emulate) -> None:
+    emulate("1.37")
     names = [kind.name for kind in ALL_CONTROLLERS]
     assert len(set(names)) == len(names)
     assert [kind.name for kind in select_controllers(["*", "-deployment-controller"])] == names[1:]

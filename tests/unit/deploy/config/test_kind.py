@@ -241,7 +241,7 @@ def test_other_kubernetes_version_warns_once() -> None:
         ("nodes: [{extraPortMappings: [{containerPort: 0}]}]", "containerPort: 0: must be 1 to 65535"),
         ("nodes: [{extraMounts: [{hostPath: /x}]}]", r"extraMounts\[0\]: containerPath is missing"),
         ("networking: {podSubnet: here}", "'here': expected a CIDR such as"),
-        ("featureGates: {DRADeviceTaintRules: true}", "does not implement the feature DRADeviceTaintRules"),
+        ("featureGates: {DRADeviceTaintRules: true}", "DRADeviceTaintRules needs an alpha or beta API"),
         ("featureGates: {SidecarContainers: false}", "SidecarContainers is locked to true"),
         ("featureGates: {EnvFiles: true}\nnodes: [{image: 'kindest/node:v1.33.1'}]", "does not exist yet"),
         ("runtimeConfig: {nope.io/v1: 'true'}", "nope.io/v1 is not served by Argosy"),

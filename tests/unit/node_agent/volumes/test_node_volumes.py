@@ -150,6 +150,7 @@ def test_projected_volumes_are_in_memory_and_tokens_are_renewed(tmp_path: Path) 
     sources = [
         {"serviceAccountToken": {"path": "token", "audience": "x", "expirationSeconds": 1000}},
         {"secret": {"name": "key"}},
+        {},  # This is what remains of a source whose feature gate is off.
         {"downwardAPI": {"items": [{"path": "ns", "fieldRef": {"fieldPath": "metadata.namespace"}}]}},
     ]
     pod = pod_with_volume({"projected": {"sources": sources}}, securityContext={"fsGroup": 1234})

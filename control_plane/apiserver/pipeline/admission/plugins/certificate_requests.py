@@ -8,9 +8,9 @@ from __future__ import annotations
 import base64
 from typing import TYPE_CHECKING, Final
 
-from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
+from argosy.control_plane.apiserver.pipeline.admission.certificates.signers import may_act_for_signer
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -75,12 +75,8 @@ class CsrAdmission(AdmissionPlugin):
         if verb == "sign" and _signer_fields(old) == _signer_fields(new):
             return
         signer = str(meta.spec(old).get("signerName", ""))
-        domain = signer.partition("/")[0]
-        for name in (signer, f"{domain}/*"):
-            if self._authorization.authorize(
-                AuthzAttributes(attributes.user, verb, CSR_GROUP, "signers", name=name)
-            ).allowed:
-                return
+        if may_act_for_signer(self._authorization, attributes.user, verb, signer):
+            return
         detail = f'user not permitted to {verb} requests with signerName "{signer}"'
         raise errors.forbidden(CSR_GROUP, "certificatesigningrequests", attributes.request.name, detail)
 

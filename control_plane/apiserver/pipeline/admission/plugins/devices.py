@@ -1,4 +1,4 @@
-"""Admission for DRA objects: DeviceClasses, ResourceClaims, their templates, and ResourceSlices.
+"""Admission for DRA objects: DeviceClasses, ResourceClaims, their templates, ResourceSlices and DeviceTaintRules.
 
 It checks that CEL selectors compile and stay within the cost limit, sets `timeAdded` on device taints, and authorizes
 admin access and changes to a claim's status. Upstream: pkg/apis/resource (validation, defaults),
@@ -37,6 +37,7 @@ from argosy.objects.types import JsonObject
 MAX_EXPRESSION_BYTES: Final = 10 << 10
 ADMIN_ACCESS_LABEL: Final = "resource.kubernetes.io/admin-access"
 CLASSES, CLAIMS, TEMPLATES, SLICES = "deviceclasses", "resourceclaims", "resourceclaimtemplates", "resourceslices"
+RULES: Final = "devicetaintrules"
 _PROPERTIES: Final = {
     "type": "object",
     "additionalProperties": {"type": "object", "additionalProperties": {"x-kubernetes-int-or-string": True}},
@@ -76,7 +77,7 @@ class DraAdmission(FieldValidationPlugin):
     """
 
     name = "Devices"
-    handled_resources = frozenset((GROUP, plural) for plural in (CLASSES, CLAIMS, TEMPLATES, SLICES))
+    handled_resources = frozenset((GROUP, plural) for plural in (CLASSES, CLAIMS, TEMPLATES, SLICES, RULES))
 
     def __init__(
         self, resources: ResourceRegistry, store: EtcdStorage, authorization: AuthorizerChain, clock: Clock
@@ -87,19 +88,24 @@ class DraAdmission(FieldValidationPlugin):
         self._namespaces = NamespaceLookup(resources, store)
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
-        """Set `timeAdded` to the current time on each device taint of a ResourceSlice that lacks it."""
-        if attributes.obj is None or not attributes.is_resource(GROUP, SLICES):
+        """Set `timeAdded` to now on each device taint that lacks it, or whose rule changes its effect."""
+        spec = meta.spec(attributes.obj or {})
+        if attributes.is_resource(GROUP, SLICES):
+            taints = [taint for device in spec.get("devices") or () for taint in device.get("taints") or ()]
+        elif attributes.is_resource(GROUP, RULES) and (taint := spec.get("taint")):
+            taints, old = [taint], meta.spec(attributes.old or {}).get("taint") or {}
+            if taint.get("effect") != old.get("effect") and taint.get("timeAdded") == old.get("timeAdded"):
+                taint["timeAdded"] = None
+        else:
             return
-        now = rfc3339(self._clock.now())
-        for device in meta.spec(attributes.obj).get("devices") or ():
-            for taint in device.get("taints") or ():
-                if taint.get("timeAdded") is None:
-                    taint["timeAdded"] = now
+        for taint in taints:
+            if taint.get("timeAdded") is None:
+                taint["timeAdded"] = rfc3339(self._clock.now())
 
     async def field_errors(self, attributes: AdmissionAttributes) -> list[FieldError]:
         """Return errors for invalid new selectors, forbidden admin access and unauthorized status changes."""
         obj, old, plural = attributes.obj, attributes.old, attributes.kind.plural
-        if obj is None or plural == SLICES:
+        if obj is None or plural in (SLICES, RULES):
             return []
         if attributes.subresource:
             results = resource_claim_spec.get_allocation_results(obj)

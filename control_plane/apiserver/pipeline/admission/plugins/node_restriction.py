@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from argosy.control_plane.apiserver.access.auth.attributes import Authorizer
 from argosy.control_plane.apiserver.access.auth.node_authorizer import NODE_USER_PREFIX, is_node_user, node_name
+from argosy.control_plane.apiserver.pipeline.admission.certificates.node_requests import NodeCertificateRestrictions
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -65,7 +67,8 @@ class NodeRestriction(AdmissionPlugin):
 
     name = "NodeRestriction"
 
-    def __init__(self, resources: ResourceRegistry) -> None:
+    def __init__(self, resources: ResourceRegistry, authorizer: Authorizer) -> None:
+        certificates = NodeCertificateRestrictions(resources, authorizer)
         pods, volumes = NodePodRestrictions(resources), NodeVolumeRestrictions(resources)
         self._rules: dict[tuple[str, str], Callable[[str, AdmissionAttributes], None]] = {
             ("", "pods"): pods.check_pod_write,
@@ -76,6 +79,7 @@ class NodeRestriction(AdmissionPlugin):
             ("storage.k8s.io", "csinodes"): _check_csi_node,
             ("resource.k8s.io", "resourceslices"): _check_resource_slice,
             ("certificates.k8s.io", "certificatesigningrequests"): _check_certificate,
+            ("certificates.k8s.io", "podcertificaterequests"): certificates.check_request_write,
             ("chaos.argosy.dev", "podfaults"): _check_pod_fault,
         }
         """The checks by resource. Token requests modify no object and are checked in `subresources/token.py`."""

@@ -44,7 +44,7 @@ class RbacEscalationAdmission(AdmissionPlugin):
         kind = attributes.kind
         if kind.group != RBAC_API_GROUP or attributes.obj is None or MASTERS_GROUP in attributes.user.groups:
             return
-        if attributes.old is not None and _without_gc_fields(attributes.obj) == _without_gc_fields(attributes.old):
+        if attributes.old is not None and without_gc_fields(attributes.obj) == without_gc_fields(attributes.old):
             return
         if kind.plural in _ROLES:
             self._role(attributes)
@@ -93,8 +93,8 @@ _GC_FIELDS: Final = ("ownerReferences", "finalizers", "managedFields", "resource
 """Metadata fields whose changes need no escalation check: those that the garbage collector or any write changes."""
 
 
-def _without_gc_fields(obj: JsonObject) -> JsonObject:
-    """Return a copy of a role or binding without empty fields and the metadata that garbage collection changes.
+def without_gc_fields(obj: JsonObject) -> JsonObject:
+    """Return a copy of an object without empty fields and the metadata that garbage collection changes.
 
     An update that changes only these fields cannot escalate privileges. Upstream's equivalent is
     `IsOnlyMutatingGCFields`.

@@ -8,12 +8,17 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 
+import pytest
+
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.control_plane.apiserver.state.request import PatchType as ServedPatch
 from argosy.kinds import BUILTIN_KINDS
+from argosy.node_agent.volumes.certificates.keys import generate_key_and_request
 from argosy.objects import meta
 from argosy.objects.merge_patch import without_nulls
 from argosy.sdk.resource import PatchType
+from argosy.versions import VERSIONS
+from tests.pod_signer import certificate_request, outcome
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     MERGE_PATCH_HEADERS,
@@ -47,6 +52,7 @@ JOB = {"template": {"spec": {**POD, "restartPolicy": "Never"}}}
 TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}
 PEM = b"-----BEGIN CERTIFICATE REQUEST-----\n-----END CERTIFICATE REQUEST-----\n"
 REQUEST = {"request": b64encode(PEM).decode(), "signerName": "example.com/s", "usages": ["client auth"]}
+POD_REQUEST = certificate_request(generate_key_and_request("ED25519")[1])["spec"]
 MATCHED = {
     "matchConstraints": {
         "resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["CREATE"]}]
@@ -101,6 +107,13 @@ KINDS = {
     "ServiceCIDR": ({"cidrs": ["203.0.113.0/24"]}, status_with_condition("Told"), NO_METADATA),
     "PodDisruptionBudget": ({"selector": SELECTOR, "minAvailable": 1}, {"observedGeneration": 7}, ALL_METADATA),
     "ResourceClaim": (CLAIM, {"allocation": {"devices": {}}}, NO_METADATA),
+    "DeviceTaintRule": ({"taint": {"key": "k", "effect": "None"}}, outcome("Told", 0), NO_METADATA),
+    "PodCertificateRequest": (POD_REQUEST, outcome("Denied", 0), NO_METADATA),
+    "StorageVersionMigration": (
+        {"resource": {"group": "", "resource": "pods"}},
+        {"resourceVersion": "7"},
+        NO_METADATA,
+    ),
     "VolumeAttachment": (ATTACHMENT, {"attached": True}, NO_METADATA),
     "APIService": (API_SERVICE_SPEC, status_with_condition("Told"), NO_METADATA),
     "ValidatingAdmissionPolicy": (MATCHED, {"observedGeneration": 7}, NO_METADATA),
@@ -126,6 +139,12 @@ def test_the_table_has_every_kind_with_a_status() -> None:
     assert {kind.kind for kind in BUILTIN_KINDS if kind.has_status} == KINDS.keys()
 
 
+@pytest.fixture
+def _newest_version(emulate) -> None:
+    emulate(VERSIONS[-1])
+
+
+@pytest.mark.usefixtures("_newest_version")
 @scene("with_api")
 async def test_status_update_changes_only_the_metadata_that_upstream_allows(api) -> None:
     await api.account()

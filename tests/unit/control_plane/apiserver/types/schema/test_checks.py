@@ -12,6 +12,7 @@ from argosy.control_plane.apiserver.types.schema.types import ScalarType, Schema
 from argosy.kinds import BUILTIN_KINDS
 from argosy.objects.errors import ApiError
 from argosy.objects.meta import copy
+from argosy.versions import VERSIONS
 from tests.unit.characters import ANY_CHARACTER
 
 SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
@@ -174,10 +175,17 @@ def _with_one_item(schema: SchemaType, seen: set[int], item: Any) -> Iterator[An
             yield [value] if schema.shape is TypeKind.LIST else {"key": value}
 
 
-def test_a_null_in_any_list_or_map_of_structs_is_decoded_like_an_empty_object() -> None:
+@pytest.fixture
+def newest_schemas(emulate) -> SchemaRegistry:
+    """Return the schemas of the version that serves every kind."""
+    emulate(VERSIONS[-1])
+    return SchemaRegistry(DefinitionCatalog.load())
+
+
+def test_a_null_in_any_list_or_map_of_structs_is_decoded_like_an_empty_object(newest_schemas) -> None:
     compared = 0
     for kind in BUILTIN_KINDS:
-        compiled = SCHEMAS.for_kind(kind.group, kind.version, kind.kind)
+        compiled = newest_schemas.for_kind(kind.group, kind.version, kind.kind)
         nulls, empties = (_with_one_item(compiled.type, set(), item) for item in (None, {}))
         for null, empty in zip(nulls, empties, strict=True):
             assert compiled.check(null).errors == compiled.check(empty).errors == []
@@ -186,10 +194,10 @@ def test_a_null_in_any_list_or_map_of_structs_is_decoded_like_an_empty_object() 
     assert compared > 100
 
 
-def test_a_micro_time_has_six_decimals_wherever_there_is_one() -> None:
+def test_a_micro_time_has_six_decimals_wherever_there_is_one(newest_schemas) -> None:
     found: dict[tuple[str, str], list[str]] = {}
     for kind in BUILTIN_KINDS:
-        compiled = SCHEMAS.for_kind(kind.group, kind.version, kind.kind)
+        compiled = newest_schemas.for_kind(kind.group, kind.version, kind.kind)
         for path in _micro_times(compiled.type, set()):
             found.setdefault((kind.group, kind.kind), []).append(".".join(path))
             for text, is_taken in (("2026-01-01T00:00:00.123456Z", True), ("2026-01-01T00:00:00.123Z", False)):

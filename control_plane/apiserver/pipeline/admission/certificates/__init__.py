@@ -1,0 +1,1 @@
+"""Admission for ClusterTrustBundles and PodCertificateRequests, including the validation that parses X.509."""

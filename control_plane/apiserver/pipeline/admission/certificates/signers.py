@@ -1,0 +1,15 @@
+"""Authorizes a user to act for a certificate signer (upstream: pkg/certauthorization)."""
+
+from __future__ import annotations
+
+from argosy.control_plane.apiserver.access.auth.attributes import Authorizer, AuthzAttributes
+from argosy.control_plane.apiserver.state.request import User
+from argosy.kinds.auth.certificate_signing_request import GROUP
+
+
+def may_act_for_signer(authorizer: Authorizer, user: User, verb: str, signer: str) -> bool:
+    """Return whether the user may approve, sign or attest for a signer, or for all signers of its domain."""
+    return any(
+        authorizer.authorize(AuthzAttributes(user, verb, GROUP, "signers", name=name)).allowed
+        for name in (signer, f"{signer.partition('/')[0]}/*")
+    )

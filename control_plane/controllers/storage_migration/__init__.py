@@ -1,0 +1,1 @@
+"""The controller for StorageVersionMigrations, which rewrites the stored objects of a resource."""

@@ -1,0 +1,1 @@
+"""The `clusterTrustBundle` and `podCertificate` sources of projected volumes."""
