@@ -30,6 +30,7 @@ PersistentVolume, PVC, StorageClass: pods/test_storage.py::test_data_survives_th
 CSI drivers: pods/test_csi.py::test_csi_volume_is_mounted_into_pods_and_unmounted
 VolumeSnapshot: kubernetes/snapshots.md
 ConfigMap, Secret: pods/test_configuration.py::test_config_changes_update_mounted_files_but_not_environment
+ClusterTrustBundle, PodCertificateRequest: pods/test_certificate_volumes.py::test_two_pods_complete_mutual_tls
 Vault agent injector, sealed-secrets:
   api/test_secret_services.py::test_an_injected_agent_logs_in_as_its_pod_and_brings_the_secret
 
@@ -56,6 +57,7 @@ metrics-server, prometheus-adapter and KEDA charts:
 
 # API server and etcd
 CustomResourceDefinition (CRD): api/test_custom_resources.py::test_custom_resource_is_defaulted_validated_and_printed
+StorageVersionMigration: cluster/test_versions.py::test_migration_encrypts_secrets_with_the_new_key
 Admission and aggregation: api/test_webhooks_aggregation.py::test_admission_webhooks_mutate_and_deny
 Server-side apply and all patch types: api/test_custom_resources.py::test_server_side_apply_tracks_field_ownership
 Authentication: cluster/test_join.py::test_cluster_info_requires_a_bootstrap_token

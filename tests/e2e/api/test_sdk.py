@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy import versions
 from argosy.client import Client
 from argosy.kinds import KINDS
 from argosy.objects.errors import ApiError
@@ -214,7 +215,8 @@ def test_cluster_get_returns_the_same_as_kubectl_get(cluster: Cluster) -> None:
     cluster.apply(
         {"apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler", "metadata": metadata, "spec": spec}
     )
-    types = ",".join(f"{kind.plural}.{kind.group}".rstrip(".") for kind in KINDS.all if "list" in kind.verbs)
+    served = [kind for kind in KINDS.all if versions.current().serves(kind.group, kind.plural)]
+    types = ",".join(f"{kind.plural}.{kind.group}".rstrip(".") for kind in served if "list" in kind.verbs)
 
     def by_version(listed: dict) -> dict[tuple[str, str, str], dict]:
         found = ((item["kind"], item["metadata"], item) for item in listed["items"])

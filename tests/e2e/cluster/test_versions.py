@@ -1,5 +1,6 @@
 """Tests that a cluster's components work together on an emulated Kubernetes version, and that gates change."""
 
+import base64
 import json
 import os
 from pathlib import Path
@@ -53,5 +54,37 @@ def test_an_older_cluster_keeps_its_features_until_their_gates_change(tmp_path: 
         assert not cluster.state.exists()
         cluster.argosy("restore", backup, "--feature-gates=MaxUnavailableStatefulSet=true")
         assert earlier_features.probe(cluster) == {"maxUnavailable": True, "v2beta1": True}
+    finally:
+        cluster.stop()
+
+
+def test_migration_encrypts_secrets_with_the_new_key(tmp_path: Path, cluster_kubectl: str) -> None:
+    file = tmp_path / "encryption.json"
+
+    def use_keys(*names: str) -> None:
+        keys = [{"name": name, "secret": base64.b64encode(name.encode().ljust(32)).decode()} for name in names]
+        resources = [{"resources": ["secrets"], "providers": [{"aesgcm": {"keys": keys}}]}]
+        kind = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration"}
+        file.write_text(json.dumps({**kind, "resources": resources}))
+
+    def restart_with_keys(*names: str) -> None:
+        cluster.argosy("stop")
+        use_keys(*names)
+        cluster.argosy("start")
+
+    use_keys("old")
+    (tmp_path / "home").mkdir()
+    cluster = Cluster(f"migration-{os.getpid()}", tmp_path / "home/kubeconfig", cluster_kubectl)
+    try:
+        flag = f"apiserver:--encryption-provider-config={file}"
+        cluster.argosy("up", "--api-only", "--kubernetes-version", "1.37", "--flag", flag)
+        cluster.kubectl("create", "secret", "generic", "kept", "--from-literal=a=b")
+        restart_with_keys("new", "old")
+        kind = {"apiVersion": "storagemigration.k8s.io/v1", "kind": "StorageVersionMigration"}
+        spec = {"resource": {"group": "", "resource": "secrets"}}
+        cluster.apply({**kind, "metadata": {"name": "secrets"}, "spec": spec})
+        cluster.wait("storageversionmigration/secrets", "condition=Succeeded")
+        restart_with_keys("new")
+        assert cluster.get("secret", "kept")["data"] == {"a": "Yg=="}
     finally:
         cluster.stop()

@@ -57,6 +57,12 @@ def test_devices_are_counted_by_reason_for_rejection() -> None:
     ]
 
 
+def test_taint_of_a_rule_is_counted() -> None:
+    spec = {"deviceSelector": {}, "taint": {"key": "repair", "effect": "NoSchedule"}}
+    rule = {"apiVersion": "resource.k8s.io/v1", "kind": "DeviceTaintRule", "metadata": {"name": "r"}, "spec": spec}
+    assert explanation_lines(claim("c"), resource_slice("s", "d"), rule)[1].endswith("1 tainted repair")
+
+
 def test_missing_claim_template_class_or_driver_is_named() -> None:
     assert explanation_lines(pod_with_claims("p", "c"))[0] == "its ResourceClaim c does not exist"
     assert explanation_lines(pod_with_claims("p", "t:one"))[0] == "its ResourceClaimTemplate one does not exist"
