@@ -279,7 +279,6 @@ FIXED_GATES: Final = {
     "- - off off OFF": "GangScheduling",
     "- - off off off": "ChangeContainerStatusOnKubeletRestart CloudControllerManagerWatchBasedRoutesReconciliation "
     "MutablePVNodeAffinity TaintTolerationComparisonOperators UserNamespacesHostNetworkSupport",
-    "- - off off on": "DRADeviceTaintRules",
     "- - on on on": "InOrderInformersBatchProcess OpportunisticBatching "
     "StructuredAuthenticationConfigurationJWKSMetrics",
     "- ON ON ON ON": "ProbeHostPodSecurityStandards",
@@ -314,8 +313,7 @@ FIXED_GATES: Final = {
     "KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring LoggingAlphaOptions "
     "PodAndContainerStatsFromCRI QOSReserved ReduceDefaultCrashLoopBackOffDecay RuntimeClassInImageCriApi "
     "StorageVersionAPI TopologyManagerPolicyAlphaOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork",
-    "off off off off on": "AllowUnsafeMalformedObjectDeletion ClusterTrustBundle ConcurrentWatchObjectDecode "
-    "MemoryQoS SELinuxMount StorageVersionMigrator",
+    "off off off off on": "AllowUnsafeMalformedObjectDeletion ConcurrentWatchObjectDecode MemoryQoS SELinuxMount",
     "off off off on ON": "WatchCacheInitializationPostStartHook",
     "off off off on on": "UnknownVersionInteroperabilityProxy",
     "off off on on on": "InformerResourceVersion WatchListClient",

@@ -30,7 +30,7 @@ PersistentVolume, PVC, StorageClass: pods/test_storage.py::test_data_survives_th
 CSI drivers: pods/test_csi.py::test_csi_volume_is_mounted_into_pods_and_unmounted
 VolumeSnapshot: kubernetes/snapshots.md
 ConfigMap, Secret: pods/test_configuration.py::test_config_changes_update_mounted_files_but_not_environment
-ClusterTrustBundle, PodCertificateRequest: pods/test_certificate_volumes.py::test_two_pods_complete_mutual_tls
+ClusterTrustBundle, PodCertificateRequest: pods/test_kubernetes_137.py::test_two_pods_complete_mutual_tls
 Vault agent injector, sealed-secrets:
   api/test_secret_services.py::test_an_injected_agent_logs_in_as_its_pod_and_brings_the_secret
 

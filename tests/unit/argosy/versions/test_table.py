@@ -3,6 +3,7 @@
 import re
 from pathlib import Path
 
+from argosy.control_plane.apiserver.types.schema import added_types
 from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, ref_name
 from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.gated_fields import expand_paths

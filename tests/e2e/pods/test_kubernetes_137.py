@@ -1,4 +1,4 @@
-"""Tests ClusterTrustBundles and pod certificates on one small Kubernetes 1.37 cluster.
+"""Tests the kinds that are stable since Kubernetes 1.37, and their projected volumes, on one small cluster.
 
 There is a test or a parameter for each requirement that 1.37 added to conformance. Most share a pod, to stay cheap.
 """
@@ -16,11 +16,12 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
 from argosy.base import pem
-from argosy.client import Client, EventType
+from argosy.client import Client, EventType, Resource
 from argosy.node_agent.volumes.certificates.keys import generate_key_and_request
-from argosy.objects import meta
+from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 from argosy.testing import Cluster
 from tests.e2e.pods import mutual_tls
 from tests.e2e.python_pod import python_mounts
@@ -153,38 +154,70 @@ def newest(cluster_kubectl: str) -> Iterator[Cluster]:
         running.stop()
 
 
-@pytest.mark.parametrize("plural", ["clustertrustbundles", "podcertificaterequests"])
-def test_api_supports_all_operations(newest: Cluster, plural: str) -> None:
-    group = json.loads(newest.kubectl("get", "--raw", "/apis/certificates.k8s.io"))
-    served = json.loads(newest.kubectl("get", "--raw", f"/apis/{group['preferredVersion']['groupVersion']}"))
-    assert {plural, "podcertificaterequests/status"} <= {each["name"] for each in served["resources"]}
-    is_request = plural == "podcertificaterequests"
-    wanted = trust_bundle("crud", CA["plain"])
-    wanted = certificate_request(generate_key_and_request("ED25519")[1], "crud") if is_request else wanted
+def example(api_version: str, kind: str, spec: JsonObject) -> JsonObject:
+    return {"apiVersion": api_version, "kind": kind, "metadata": {"name": "crud"}, "spec": spec}
 
-    async def exercise(client: Client) -> list[EventType]:
-        resource, own = client.resource("certificates.k8s.io", "v1", plural), "metadata.name=crud"
+
+EXAMPLES = {
+    "clustertrustbundles": trust_bundle("crud", CA["plain"]),
+    "podcertificaterequests": certificate_request(generate_key_and_request("ED25519")[1], "crud"),
+    "devicetaintrules": example("resource.k8s.io/v1", "DeviceTaintRule", {"taint": {"key": "k", "effect": "None"}}),
+    "storageversionmigrations": example(
+        "storagemigration.k8s.io/v1", "StorageVersionMigration", {"resource": {"group": "", "resource": "absent"}}
+    ),
+}
+
+
+async def write(resource: Resource, how: PatchType | None, change: JsonObject, subresource: str = "") -> JsonObject:
+    """Replace the labels or the status of the object `crud`, by a patch of this type or else by an update."""
+    stored = await resource.get("crud", subresource=subresource)
+    if how is None:
+        metadata = stored["metadata"] | change.get("metadata", {})
+        return await resource.update(stored | change | {"metadata": metadata}, subresource=subresource)
+    patch: JsonObject | list[JsonObject] = change
+    if how is PatchType.JSON:
+        path, value = ("/status", change["status"]) if subresource else ("/metadata/labels", meta.labels(change))
+        patch = [{"op": "add", "path": path, "value": value}]
+    elif how is PatchType.APPLY:
+        metadata = {"name": "crud", **change.get("metadata", {})}
+        patch = {"apiVersion": stored["apiVersion"], "kind": stored["kind"], **change, "metadata": metadata}
+    return await resource.patch("crud", patch, type=how, subresource=subresource, field_manager="test")
+
+
+@pytest.mark.parametrize("plural", EXAMPLES)
+def test_api_supports_all_operations(newest: Cluster, plural: str) -> None:
+    wanted, has_status = EXAMPLES[plural], plural != "clustertrustbundles"
+    group, _, version = wanted["apiVersion"].partition("/")
+    documents = (
+        json.loads(newest.kubectl("get", "--raw", f"/apis/{path}")) for path in (group, f"{group}/{version}")
+    )
+    assert next(documents)["preferredVersion"]["version"] == version
+    served = {each["name"] for each in next(documents)["resources"]}
+    assert (plural in served, f"{plural}/status" in served) == (True, has_status)
+    ways = (None, *PatchType)
+
+    async def exercise(client: Client) -> None:
+        resource, own = client.resource(group, version, plural), "metadata.name=crud"
         start = (await resource.list(fields=own)).resource_version
-        await resource.create(wanted)
-        patched = await resource.patch("crud", {"metadata": {"labels": {"step": "patched"}}})
-        patched["metadata"]["labels"] = {"step": "updated"}
-        await resource.update(patched)
-        assert (await resource.list(labels="step=updated")).items == [await resource.get("crud")]
-        if is_request:
-            await resource.patch("crud", {"status": outcome("Denied", time.time())}, subresource="status")
-            denied = await resource.update_status(await resource.get("crud", subresource="status"))
-            assert meta.status(denied)["conditions"][0]["type"] == "Denied"
-        await resource.delete("crud")
-        await resource.create(wanted)
-        await resource.delete_collection(fields=own)
+        for how in ways:
+            created = await resource.create(wanted)
+            if plural in ("devicetaintrules", "storageversionmigrations"):  # Their controllers write first.
+                await resource.wait("crud", until=lambda obj: bool(meta.status(obj)))
+            written = await write(resource, how, {"metadata": {"labels": {"step": "written"}}})
+            assert (await resource.list(labels="step=written")).items == [written]
+            if has_status:
+                is_request = plural == "podcertificaterequests"
+                status = POD_SIGNER.issue(created, time.time()) if is_request else outcome("Issued", time.time())
+                assert conditions.is_true(await write(resource, how, {"status": status}, "status"), "Issued")
+            await (resource.delete("crud") if how else resource.delete_collection(fields=own))
         seen: list[EventType] = []
         async for event in resource.watch(fields=own, resource_version=start):
             seen.append(event.type)
-            if seen.count(EventType.DELETED) == 2:
+            if seen.count(EventType.DELETED) == len(ways):
                 break
-        return seen
+        assert seen.count(EventType.ADDED) == len(ways) <= seen.count(EventType.MODIFIED)
 
-    assert newest.ask(exercise).count(EventType.MODIFIED) == 2 + is_request
+    newest.ask(exercise)
 
 
 @pytest.mark.parametrize("path", SELECTIONS)
