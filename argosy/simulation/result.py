@@ -33,6 +33,8 @@ LossReason = Literal[
     "partitions",
     "starting_pod",
     "failing_pod",
+    "failed_probe",
+    "crash_loop",
 ]
 LOSS_REASONS: Final[dict[LossReason, str]] = {
     "metrics": "the metrics did not show the load yet",
@@ -55,6 +57,8 @@ LOSS_REASONS: Final[dict[LossReason, str]] = {
     "partitions": "every partition already had a consumer",
     "starting_pod": "a pod was listed as an endpoint before its application had started",
     "failing_pod": "pods of a bad version failed",
+    "failed_probe": "overloaded pods had failed their liveness or readiness probe",
+    "crash_loop": "containers were killed and restarted before they had started",
 }
 """For each reason, the end of the sentence "Requests were lost because …"."""
 PERCENTILES: Final = {"p50": 0.5, "p90": 0.9, "p95": 0.95, "p99": 0.99}
@@ -71,7 +75,7 @@ class Series(Struct, frozen=True):
 class Spike(Struct, frozen=True, kw_only=True):
     """One rise in load and the wait for enough pods.
 
-    The five phases add up to the time to capacity, which is the time for which the load exceeded the capacity.
+    The five phases and `other_s` add up to the time to capacity, for which the load exceeded the capacity.
     """
 
     start_s: float
@@ -90,6 +94,8 @@ class Spike(Struct, frozen=True, kw_only=True):
     node_boot_s: float = 0.0
     readiness_s: float = 0.0
     """From that pod's binding until it was a ready endpoint."""
+    other_s: dict[LossReason, float] = {}
+    """The time that was no phase of a scale-up, such as that without an autoscaler, by cause."""
     limit: LossReason | None = None
     """If capacity never caught up, what held it back in the end."""
     settled_s: float | None = None
@@ -97,8 +103,23 @@ class Spike(Struct, frozen=True, kw_only=True):
     None if it added none, or if they were never all ready."""
 
     @property
-    def total_s(self) -> float:
+    def scaling_s(self) -> float:
         return self.metrics_s + self.hpa_s + self.scheduling_s + self.node_boot_s + self.readiness_s
+
+    @property
+    def total_s(self) -> float:
+        return self.scaling_s + sum(self.other_s.values())
+
+
+class Shortfall(Struct, frozen=True, kw_only=True):
+    """A wait for enough pods that no rise in load began: pods went away, or there were too few from the start."""
+
+    start_s: float
+    total_s: float
+    """The time for which the load exceeded the capacity."""
+    outcome: Literal["reached", "never"]
+    cause: LossReason
+    """What held the capacity back for the longest time."""
 
 
 class WorkloadResult(Struct, frozen=True, kw_only=True):
@@ -128,7 +149,11 @@ class WorkloadResult(Struct, frozen=True, kw_only=True):
     restarts: int = 0
     oom_kills: int = 0
     evictions: int = 0
+    failed_probes: tuple[str, ...] = ()
+    """The probes that overload made fail: `liveness`, `readiness` or both."""
     spikes: tuple[Spike, ...] = ()
+    shortfalls: tuple[Shortfall, ...] = ()
+    """Empty for a queue, whose backlog is normal."""
     doubts: tuple[Doubt, ...] = ()
     """What was not understood about its autoscaler. Assertions can then neither pass nor fail."""
 

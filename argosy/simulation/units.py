@@ -16,7 +16,7 @@ def format_count(value: float) -> str:
 
 
 def format_amount(value: float) -> str:
-    """Format a cost or a number of node hours."""
+    """Format a cost or a number of node hours or pod hours."""
     return f"{value:,.2f}"
 
 

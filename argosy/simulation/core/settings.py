@@ -59,7 +59,7 @@ class ClusterSettings:
 class PodBehavior:
     """How the application in one pod behaves. Times count from the start of its container, and again after a restart.
 
-    Crashes and `memory_bytes` concern the first container. The other times apply to every regular container.
+    Start-up, crashes and `memory_bytes` concern the first container. Other times apply to every regular container.
     """
 
     setup_s: float = 1.0

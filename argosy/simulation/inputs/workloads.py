@@ -85,7 +85,7 @@ def build_workload(
         choose("cpuPerRequest", None, text, "--cpu-per-request")
     if key.kind == "ScaledJob" or any(map(_QUEUE_TRIGGER.search, list_triggers(catalog.scalers.get(key)))):
         serves = choose("serves", "queue", "The load is messages that wait in the queue that the trigger reads.")
-    startup_s = _fit_startup_s(spec, DEFAULTS.startup_s)
+    startup_s = _fit_startup_s(application, DEFAULTS.startup_s)
     startup_s = choose("startup", startup_s, f"A pod takes {format_duration(startup_s)} to start.", "--startup")
     text = f"Setting up a pod and pulling its images takes {format_duration(DEFAULTS.pod_setup_s)}."
     pod_setup_s = choose("podSetup", DEFAULTS.pod_setup_s, text)
@@ -108,7 +108,7 @@ def build_workload(
         idle_cpu_cores=idle_cpu,
         max_rate_per_pod_per_s=fields.get("maxRatePerPod"),
         startup_s=startup_s,
-        slow_startup_s=_fit_startup_s(spec, DEFAULTS.slow_startup_s),
+        slow_startup_s=_fit_startup_s(application, DEFAULTS.slow_startup_s),
         pod_setup_s=pod_setup_s,
         memory_bytes=memory_bytes,
         sidecars=_build_sidecars(label, spec, fields.get("sidecars", {})),
@@ -168,11 +168,10 @@ def _read_amount(spec: JsonObject, resource: str) -> int | None:
     return amounts.get(resource)
 
 
-def _fit_startup_s(spec: JsonObject, startup_s: float) -> float:
-    """Return a start-up time, shortened so that no probe restarts a container before it has started."""
-    for container in dig(spec, "containers", default=[]):
-        if probe := dig(container, "startupProbe") or dig(container, "livenessProbe"):
-            retries_s = dig(probe, "periodSeconds", default=0) or 10
-            retries_s *= (dig(probe, "failureThreshold", default=0) or 3) - 1
-            startup_s = min(startup_s, max(0, dig(probe, "initialDelaySeconds", default=0) + retries_s - 1))
+def _fit_startup_s(application: JsonObject, startup_s: float) -> float:
+    """Return a start-up time, shortened so that no probe restarts the application before it has started."""
+    if probe := dig(application, "startupProbe") or dig(application, "livenessProbe"):
+        retries_s = dig(probe, "periodSeconds", default=0) or 10
+        retries_s *= (dig(probe, "failureThreshold", default=0) or 3) - 1
+        startup_s = min(startup_s, max(0, dig(probe, "initialDelaySeconds", default=0) + retries_s - 1))
     return float(startup_s)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.simulation.result import LossReason
@@ -42,6 +43,8 @@ class Supply:
     """Pods without a node."""
     starting: int = 0
     """Pods on a working node that do not serve traffic."""
+    setbacks: Counter[LossReason] = field(default_factory=Counter)
+    """How many of `starting` are not simply new, by what went wrong."""
     failing: int = 0
     """Like `starting`, but of a version that will never serve."""
     stranded: int = 0
@@ -78,8 +81,10 @@ def find_bottleneck(supply: Supply, needed: int, pending_reason: LossReason, now
             return "max_replicas"
         return "autoscaler_failing" if scaler.is_failing(now_s) else "hpa"
     reason: LossReason
-    if supply.available + supply.starting >= goal:
+    if supply.available + supply.starting - supply.setbacks.total() >= goal:
         reason = "readiness"
+    elif supply.available + supply.starting >= goal:
+        [(reason, _)] = supply.setbacks.most_common(1)
     elif supply.pending:
         reason = pending_reason
     elif supply.rejection:

@@ -83,6 +83,7 @@ class PodTracker:
         """Note that overload has made a probe fail."""
         if (state := self._pods.get(meta.uid(pod))) is not None:
             state.workload.timed_out_probes.add(probe)
+            state.setback = "failed_probe"
 
     def on_pod(self, old: JsonObject | None, new: JsonObject | None) -> None:
         """Note that a pod was created, changed or deleted."""
@@ -104,6 +105,8 @@ class PodTracker:
     def on_process(self, pod: JsonObject, process: ProcessState) -> None:
         """Note that a pod's process has started, has begun to serve or has stopped."""
         if (state := self._pods.get(meta.uid(pod))) is not None:
+            if (state.process, process) == (ProcessState.STARTING, ProcessState.STOPPED):
+                state.setback = "crash_loop"
             state.process = process
             if process is not ProcessState.SERVING:
                 state.started_s = self._traffic.advance() if process is ProcessState.STARTING else math.inf
@@ -173,7 +176,7 @@ class PodTracker:
         elif not node:
             stage = "pending"
         elif self._nodes.is_down(node):
-            stage = "stranded"
+            stage, state.setback = "stranded", None  # It stopped with its node, which is no crash.
         elif state.version.never_serves:
             stage = "failing"
         else:
@@ -191,13 +194,19 @@ class PodTracker:
         self._apply(state, activity, stage, is_ready=is_ready and not is_terminating)
 
     def _apply(self, state: PodState, activity: PodActivity, stage: Stage | None, *, is_ready: bool) -> None:
-        if (activity, stage, is_ready) == (state.activity, state.stage, state.is_counted_ready):
+        setback = state.setback if stage == "starting" else None
+        before = (state.activity, state.stage, state.is_counted_ready, state.counted_setback)
+        if (activity, stage, is_ready, setback) == before:
             return
         now_s = self._traffic.advance()
         workload, supply = state.workload, state.workload.supply
         if activity != state.activity and state.row is not None:
             self._traffic.pods.set_activity(state.row, activity)
         workload.ready += is_ready - state.is_counted_ready
+        for cause, change in ((state.counted_setback, -1), (setback, 1)):
+            if cause is not None:
+                supply.setbacks[cause] += change
+        state.counted_setback = setback
         if stage != state.stage:
             for name, change in ((state.stage, -1), (stage, 1)):
                 if name is not None:
@@ -208,6 +217,7 @@ class PodTracker:
             if state.stage is None and supply.created >= supply.desired:
                 supply.rejection = ""
             if stage == "available":
+                state.setback = None
                 workload.spikes.on_more_available(now_s, is_all=supply.available >= supply.desired)
         state.activity, state.stage, state.is_counted_ready = activity, stage, is_ready
         workload.record_pod_counts(now_s)

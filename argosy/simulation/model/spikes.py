@@ -25,11 +25,12 @@ SAME_SCALE_UP_S: Final = 180.0
 """Replicas that are added this soon after a rise, or after the last ones were ready, are a response to that spike."""
 PHASES: Final[dict[str, tuple[LossReason, ...]]] = {
     "metrics_s": ("metrics",),
-    "hpa_s": ("hpa", "max_replicas", "no_autoscaler", "autoscaler_failing", "target_not_reached", "partitions"),
-    "scheduling_s": ("scheduling", "quota", "unschedulable", "lost_node", "node_cpu"),
+    "hpa_s": ("hpa", "max_replicas", "autoscaler_failing", "target_not_reached"),
+    "scheduling_s": ("scheduling", "quota", "unschedulable"),
     "node_boot_s": ("node_boot", "max_nodes"),
-    "readiness_s": ("readiness", "failing_pod"),
+    "readiness_s": ("readiness",),
 }
+_PHASE_CAUSES: Final = frozenset(cause for causes in PHASES.values() for cause in causes)
 PROVISIONAL: Final[tuple[LossReason, ...]] = ("hpa", "scheduling", "node_boot", "readiness")
 MAX_PROVISIONAL: Final = 1000
 
@@ -72,6 +73,7 @@ class _OpenSpike:
             peak_rps=round(self.peak_rate, 3),
             outcome="never" if self.limit else "reached" if self.seconds else "absorbed",
             lost_requests=self.lost,
+            other_s={cause: round(each, 3) for cause, each in self.seconds.items() if cause not in _PHASE_CAUSES},
             limit=self.limit,
             settled_s=self.settled_s,
             **phases,
@@ -90,7 +92,7 @@ class SpikeTracker:
         self._rises = deque(rises)
         self._spikes: list[Spike] = []
         self._spike: _OpenSpike | None = None
-        self._is_in_spike = False
+        self.is_in_spike = False
         """Whether the current shortage belongs to `_spike`."""
         self._last: Shortage | None = None
         self._waiting_since_s = 0.0
@@ -100,8 +102,11 @@ class SpikeTracker:
         self._if_new_node: list[tuple[Shortage, LossReason]] = []
         """Waits for a node, each with the cause to charge instead if the pods added since then need another node."""
 
-    def record_shortage(self, shortage: Shortage, patience_s: float) -> None:
-        """Account for a period of shortage. An autoscaler that has not acted after `patience_s` will not act."""
+    def record_shortage(self, shortage: Shortage, patience_s: float) -> LossReason:
+        """Account for a period of shortage, and return its cause as far as that is known yet.
+
+        An autoscaler that has not acted after `patience_s` will not act.
+        """
         end_s = shortage.start_s + shortage.duration_s
         if self.short_since_s is None:
             self._open_rises(end_s)
@@ -118,18 +123,19 @@ class SpikeTracker:
             self._after_sample.append(shortage)
         else:
             self._charge(shortage, cause)
-        if self._spike is not None and self._is_in_spike:
+        if self._spike is not None and self.is_in_spike:
             self._spike.peak_rate = max(self._spike.peak_rate, shortage.rate)
             self._spike.lost += shortage.lost
             self._spike.open_until_s = max(self._spike.open_until_s, end_s + SAME_SPIKE_S)
             self._spike.limit = cause
         self._last = shortage
+        return cause
 
     def record_enough(self, end_s: float, capacity: float) -> None:
         """Account for a period until `end_s` in which `capacity` was enough for the load."""
         if self._last is not None:
             self._settle()
-            if self._spike is not None and self._is_in_spike and capacity >= self._last.rate:
+            if self._spike is not None and self.is_in_spike and capacity >= self._last.rate:
                 self._spike.limit = None
             self.short_since_s = self._last = None
         self._open_rises(end_s)
@@ -186,20 +192,20 @@ class SpikeTracker:
 
     def _begin_shortage(self, shortage: Shortage) -> None:
         start_s = self.short_since_s = self._waiting_since_s = shortage.start_s
-        self._is_in_spike = self._spike is not None and start_s <= self._spike.open_until_s
-        if shortage.is_due_to_load and not self._is_in_spike:
+        self.is_in_spike = self._spike is not None and start_s <= self._spike.open_until_s
+        if shortage.is_due_to_load and not self.is_in_spike:
             self._replace_spike(_OpenSpike(start_s, shortage.rate, shortage.rate, start_s, start_s))
-            self._is_in_spike = True
+            self.is_in_spike = True
 
     def _join_rises(self, start_s: float, end_s: float) -> None:
         """Handle the rises during a shortage. They prolong its spike, or else start one."""
-        if self._spike is not None and self._is_in_spike:
+        if self._spike is not None and self.is_in_spike:
             while self._rises and self._rises[0].start_s < end_s:
                 self._extend(self._spike, self._rises.popleft())
         else:
             self._settle()
             self._open_rises(end_s)
-            self._is_in_spike, self._waiting_since_s = True, start_s
+            self.is_in_spike, self._waiting_since_s = True, start_s
 
     def _open_rises(self, before_s: float) -> None:
         while self._rises and self._rises[0].start_s < before_s:
@@ -235,5 +241,5 @@ class SpikeTracker:
 
     def _charge(self, shortage: Shortage, cause: LossReason) -> None:
         self.lost[cause] += shortage.overflow
-        if self._spike is not None and self._is_in_spike:
+        if self._spike is not None and self.is_in_spike:
             self._spike.seconds[cause] += shortage.duration_s

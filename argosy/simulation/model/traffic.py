@@ -146,6 +146,7 @@ class Traffic:
             if rate > BUSY * capacity:
                 workload.busy_s += duration_s
             workload.spikes.record_enough(end_s, capacity)
+            workload.shortfalls.record_enough(capacity)
             return
         supply = workload.supply
         needed = count_needed_pods(rate, capacity, supply.available)
@@ -161,12 +162,13 @@ class Traffic:
             cause="node_cpu" if cause == "no_autoscaler" and flow.is_node_bound[index] else cause,
             overflow=overflow * duration_s,
             lost=lost * duration_s,
-            needs_more_replicas=supply.desired < needed,
+            needs_more_replicas=supply.autoscaler is not None and supply.desired < needed,
             is_due_to_load=has_grown and not workload.has_queue,
         )
-        workload.spikes.record_shortage(
-            shortage, PATIENCE_S + (supply.autoscaler.reaction_s if supply.autoscaler else 0)
-        )
+        patience_s = PATIENCE_S + (supply.autoscaler.reaction_s if supply.autoscaler else 0)
+        cause = workload.spikes.record_shortage(shortage, patience_s)
+        if not workload.has_queue:
+            workload.shortfalls.record_shortage(shortage, cause, is_in_spike=workload.spikes.is_in_spike)
 
 
 def _list_losses(workload: WorkloadState, flow: Flow) -> list[tuple[LossReason, float]]:

@@ -17,6 +17,7 @@ from argosy.simulation.model.fluid import PodActivity
 from argosy.simulation.model.latency import LatencyEstimator
 from argosy.simulation.model.load_curve import LoadCurve
 from argosy.simulation.model.series import SeriesRecorder
+from argosy.simulation.model.shortfalls import ShortfallTracker
 from argosy.simulation.model.spikes import SpikeTracker
 from argosy.simulation.model.versions import Version
 from argosy.simulation.result import LOSS_REASONS, LossReason, WorkloadResult
@@ -44,6 +45,10 @@ class PodState:
     stage: Stage | None = None
     """None if it is terminating or has finished."""
     stage_since_s: float = 0.0
+    setback: LossReason | None = None
+    """What has gone wrong since it last became available: `failed_probe` or `crash_loop`."""
+    counted_setback: LossReason | None = None
+    """Its key in `Supply.setbacks`, which counts it only in the stage `starting`."""
     is_counted_ready: bool = False
     is_deregistering: bool = False
     warming: asyncio.TimerHandle | None = None
@@ -62,6 +67,7 @@ class WorkloadState:
         self.pool = "" if self.has_queue or model.load is None else model.pool
         self.curve = LoadCurve(model.load) if model.load else None
         self.spikes = SpikeTracker(self.curve.find_spikes(duration_s) if self.curve else ())
+        self.shortfalls = ShortfallTracker()
         self.supply = Supply()
         self.has_replica_count = False
         """Whether an object says how many pods are desired. If not, all pods that exist count as desired."""
@@ -121,7 +127,9 @@ class WorkloadState:
             restarts=self.restarts,
             oom_kills=self.oom_kills,
             evictions=self.evictions,
+            failed_probes=tuple(sorted(name.removesuffix("Probe") for name in self.timed_out_probes)),
             spikes=spikes,
+            shortfalls=self.shortfalls.finish(),
             doubts=tuple(self.doubts),
             **series,
         )

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.base.verdict import Verdict
-from argosy.simulation.report.ranking import describe_ranking, rank_variants
+from argosy.simulation.report.ranking import describe_ranking, rank_variants, sort_by_loss
 from argosy.simulation.report.totals import Spread, Totals, count_losses, spread_with_variations, wait_s
 from argosy.simulation.result import LOSS_REASONS, Result, Study, Variant, WorkloadResult
 from argosy.simulation.units import format_count, format_percent, format_time
@@ -48,7 +48,8 @@ def write_answer(study: Study, totals: StudyTotals) -> list[str]:
         sentences = _compare(study, totals)
     else:
         run, first = study.variants[0].runs[0], totals[0][0]
-        sentences = [_describe_losses(run, first), _describe_slowest_spike(run), _describe_queue(run)]
+        details = (_describe_failed_probes, _describe_slowest_spike, _describe_longest_shortfall, _describe_queue)
+        sentences = [_describe_losses(run, first), *(describe(run) for describe in details)]
         if len(totals[0]) > 1 and first.requests:
             sentences[0] = f"With seed {run.seed}, {sentences[0][0].lower()}{sentences[0][1:]}"
             sentences.append(_describe_spread(totals[0]))
@@ -112,11 +113,34 @@ def _describe_slowest_spike(run: Result) -> str:
         main_reason = next(iter(count_losses(run.workloads)), None)
         limit = f": {LOSS_REASONS[spike.limit]}" if spike.limit and spike.limit != main_reason else ""
         return f"{label_of(workload)} never had enough capacity for {which}{limit}."
-    longest = max(PHASES, key=lambda phase: getattr(spike, phase))
+    parts = {f"waiting for {what}": getattr(spike, phase) for phase, what in _WAITED_FOR.items()}
+    parts |= {f"in which {LOSS_REASONS[cause]}": time_s for cause, time_s in spike.other_s.items()}
+    longest = max(parts, key=parts.__getitem__)
     return (
         f"{label_of(workload)} took {format_time(spike.total_s)} to catch up with {which}, "
-        f"including {format_time(getattr(spike, longest))} waiting for {_WAITED_FOR[longest]}."
+        f"including {format_time(parts[longest])} {longest}."
     )
+
+
+def _describe_longest_shortfall(run: Result) -> str:
+    found = [(workload, each) for workload in run.workloads for each in workload.shortfalls]
+    if not found:
+        return ""
+    workload, longest = max(found, key=lambda pair: (wait_s(pair[1]), pair[1].total_s))
+    ending = ", and never caught up" if longest.outcome == "never" else ""
+    return (
+        f"From {format_time(longest.start_s)}, {label_of(workload)} had too little capacity for "
+        f"{format_time(longest.total_s)}{ending}: {LOSS_REASONS[longest.cause]}."
+    )
+
+
+def _describe_failed_probes(run: Result) -> str:
+    failed = (each for each in run.workloads if each.failed_probes)
+    if (workload := max(failed, key=lambda each: each.lost_requests, default=None)) is None:
+        return ""
+    probes = " and ".join(workload.failed_probes) + (" probes" if len(workload.failed_probes) > 1 else " probe")
+    restarts = f", and had {pluralize(workload.restarts, 'restart')}" if workload.restarts else ""
+    return f"Overloaded pods of {label_of(workload)} failed their {probes}{restarts}."
 
 
 def _describe_queue(run: Result) -> str:
@@ -143,8 +167,10 @@ def _describe_sensitivity(variant: Variant, runs: Sequence[Totals]) -> str:
 def _compare(study: Study, totals: StudyTotals) -> list[str]:
     ranked = rank_variants(study.variants, totals)
     sentences = describe_ranking(ranked)
-    if cause := _describe_cause(ranked[-1].variant.runs[0]):
-        sentences.append(f"{ranked[-1].name} lost requests {cause}.")
+    worst = sort_by_loss(ranked)[-1]
+    if cause := _describe_cause(worst.variant.runs[0]):
+        sentences.append(f"{worst.name} lost requests {cause}.")
+        sentences.append(_describe_failed_probes(worst.variant.runs[0]))
         if len(totals[0]) == 1:
             sentences.append("This is one seed; pass --seeds 5 to see whether timing changes the order.")
     if any(each.assumed_inputs and not each.runs[0].variations for each in study.variants):

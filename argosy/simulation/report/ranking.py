@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from argosy.simulation.report.totals import Spread, Totals, spread_with_variations
 from argosy.simulation.result import Variant
-from argosy.simulation.units import format_amount, format_count, format_percent, format_range
+from argosy.simulation.units import format_amount, format_count, format_latency, format_percent, format_range
+
+SIMILAR_LOSS: Final = 0.001
+"""Among variants that lose at most this share of the requests more than the best one, latency decides."""
+SIMILAR_LATENCY: Final = 1.1
+"""Estimated latencies within this factor count as equal."""
 
 
 @dataclass(frozen=True)
@@ -18,7 +24,9 @@ class Standing:
     lost: Spread
     backlog: Spread
     final_backlog: float
+    p95_s: Spread
     cost: float
+    pod_hours: float
     has_load: bool
 
     @property
@@ -27,24 +35,69 @@ class Standing:
 
 
 def rank_variants(variants: Sequence[Variant], totals: Sequence[Sequence[Totals]]) -> list[Standing]:
-    """Sort the variants by their loss, then by their mean backlog, and then by their cost."""
+    """Sort the variants by their loss, with those first whose loss is about the lowest and whose latency is too."""
     standings = [
         Standing(
             variant,
             spread_with_variations(variant, runs, "lost_fraction"),
             Spread(*(round(each) for each in spread_with_variations(variant, runs, "mean_queue_length"))),
             Spread.of(runs, "final_queue_length").median,
+            spread_with_variations(variant, runs, "p95_s"),
             round(Spread.of(runs, "cost").median, 3),
+            Spread.of(runs, "pod_hours").median,
             runs[0].requests > 0,
         )
         for variant, runs in zip(variants, totals, strict=True)
     ]
+    fastest = {each.name for each in _find_fastest(_find_contenders(standings))}
+    return sorted(sort_by_loss(standings), key=lambda each: each.name not in fastest)
+
+
+def sort_by_loss(standings: Sequence[Standing]) -> list[Standing]:
+    """Sort the variants by their loss, then by their mean backlog, their cost and their pod hours."""
     # A difference that is too small to be shown should not change the order.
-    return sorted(standings, key=lambda each: (float(f"{each.lost.median:.4g}"), each.backlog.median, each.cost))
+    return sorted(
+        standings, key=lambda each: (float(f"{each.lost.median:.4g}"), each.backlog.median, each.cost, each.pod_hours)
+    )
+
+
+def _find_contenders(standings: Sequence[Standing]) -> list[Standing]:
+    """Return the variants that do about as well as the best in loss and backlog."""
+    best = sort_by_loss(standings)[0]
+    return [
+        each
+        for each in standings
+        if each.lost.median <= best.lost.median + SIMILAR_LOSS and each.backlog.median <= best.backlog.median
+    ]
+
+
+def _find_fastest(standings: Sequence[Standing]) -> list[Standing]:
+    lowest_s = min(each.p95_s.median for each in standings)
+    return [each for each in standings if each.p95_s.median <= SIMILAR_LATENCY * lowest_s]
 
 
 def describe_ranking(ranked: Sequence[Standing]) -> list[str]:
-    """Return the sentences that compare the variants."""
+    """Return the sentences that compare the variants, starting with the measure that decided their order."""
+    sentences = _describe_losses(sort_by_loss(ranked))
+    hours = [format_amount(each.pod_hours) for each in ranked]
+    if len({format_amount(each.cost) for each in ranked}) == 1 and len(set(hours)) > 1:
+        each_hours = "; ".join(map("{} for {}".format, hours, (each.name for each in ranked)))
+        sentences.append(f"The pod hours were {each_hours}.")
+    if len(_find_fastest(ranked)) == len(ranked):
+        return sentences
+    latencies = "; ".join(f"{format_latency(each.p95_s.median)} for {each.name}" for each in ranked)
+    estimates = f"The estimated p95 latency was {latencies}."
+    contenders = sorted(_find_contenders(ranked), key=lambda each: each.p95_s.median)
+    if len(fastest := _find_fastest(contenders)) == len(contenders):
+        return [*sentences, estimates]
+    # The fastest variants count as equal, so only an overlap with a slower one leaves the order open.
+    rivals = {each.name: each.p95_s for each in (fastest[0], *contenders[len(fastest) :])}
+    among = "" if len(contenders) == len(ranked) else " among the variants that lost least"
+    winners = f"{' and '.join(each.name for each in fastest)} had the lowest latency{among}."
+    return [*(_describe_tie(rivals, "has the lower latency", format_latency) or [winners]), estimates, *sentences]
+
+
+def _describe_losses(ranked: Sequence[Standing]) -> list[str]:
     names = [each.name for each in ranked]
     losses = [format_percent(each.lost.median) if each.lost.median else "none" for each in ranked]
     costs = [format_amount(each.cost) for each in ranked]

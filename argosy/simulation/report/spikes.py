@@ -39,7 +39,7 @@ def select_spikes(study: Study) -> tuple[list[SpikeRow], int]:
 
 def has_phases(spike: Spike) -> bool:
     """Return whether a spike's phases explain its wait. At a limit, they only show how long the load lasted."""
-    return spike.total_s > 0 and (spike.limit is None or f"{spike.limit}_s" in PHASES)
+    return spike.scaling_s > 0 and (spike.limit is None or f"{spike.limit}_s" in PHASES)
 
 
 def describe_wait(spike: Spike) -> str:
@@ -51,7 +51,9 @@ def describe_spike(spike: Spike) -> str:
     """Say how large a spike was, what it lost, and when scaling ended."""
     text = f"The load rose from {format_count(spike.from_rps)} to {format_count(spike.peak_rps)} per second"
     text += f", and {format_count(spike.lost_requests)} requests were lost." if spike.lost_requests else "."
-    if spike.limit:
+    for cause, time_s in spike.other_s.items():
+        text += f" For {format_time(time_s)}, {LOSS_REASONS[cause]}."
+    if spike.limit and list(spike.other_s) != [spike.limit]:
         text += f" In the end, {LOSS_REASONS[spike.limit]}."
     if spike.settled_s is not None:
         text += f" The last added pod was ready after {format_time(spike.settled_s)}."

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from argosy.simulation.report.answer import StudyTotals, label_of
 from argosy.simulation.report.series import Steps
-from argosy.simulation.report.totals import Spread, Totals, count_losses
+from argosy.simulation.report.totals import Spread, Totals, count_losses, list_waits
 from argosy.simulation.result import LOSS_REASONS, Check, Study
 from argosy.simulation.units import (
     format_amount,
@@ -30,6 +30,7 @@ _MEASURES: Final[dict[str, tuple[str, Callable[[float], str]]]] = {
     "mean_queue_length": ("Mean queue", format_count),
     "final_queue_length": ("Queue at the end", format_count),
     "peak_pods": ("Peak ready pods", format_count),
+    "pod_hours": ("Pod hours", format_amount),
     "peak_nodes": ("Peak nodes", format_count),
     "node_hours": ("Node hours", format_amount),
     "cost": ("Cost", format_amount),
@@ -181,7 +182,7 @@ def _relevant_measures(study: Study, totals: StudyTotals) -> list[str]:
     unused = set()
     if not any(each.requests for each in every):
         unused |= {"requests", "lost_requests", "lost_fraction", "peak_saturation"}
-    if not any(each.spikes for each in workloads):
+    if not any(list_waits(each) for each in workloads):
         unused.add("time_to_capacity_s")
     if not any(each.peak_queue_length for each in every):
         unused |= {"peak_queue_length", "mean_queue_length", "final_queue_length"}

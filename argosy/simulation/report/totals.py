@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from argosy.simulation.report.series import Steps, add_series, compute_saturation
-from argosy.simulation.result import LossReason, Result, Spike, Variant, WorkloadResult
+from argosy.simulation.result import LossReason, Result, Shortfall, Spike, Variant, WorkloadResult
 
 
 class Totals(Struct, frozen=True, kw_only=True):
@@ -20,7 +20,7 @@ class Totals(Struct, frozen=True, kw_only=True):
     lost_requests: float
     lost_fraction: float
     time_to_capacity_s: float
-    """The longest wait after a spike. It is 0 without spikes, and infinite if capacity never caught up with one."""
+    """The longest wait in a spike or a shortfall. It is 0 without any, and infinite if capacity never caught up."""
     peak_saturation: float
     """The highest ratio of load to capacity in any workload, up to `MAX_SATURATION`."""
     p50_s: float
@@ -34,6 +34,8 @@ class Totals(Struct, frozen=True, kw_only=True):
     final_queue_length: float
     peak_pods: int
     """The most pods that were ready at once."""
+    pod_hours: float
+    """The time for which each pod was ready, added up."""
     peak_nodes: int
     node_hours: float
     cost: float
@@ -45,11 +47,13 @@ class Totals(Struct, frozen=True, kw_only=True):
         requests = sum((each.requests for each in workloads), 0.0)
         lost = sum((each.lost_requests for each in workloads), 0.0)
         queues = [each.queue_length for each in workloads if each.queue_length.values]
+        waits_s = [wait_s(wait) for each in workloads for wait in list_waits(each)]
+        ready = add_series(each.ready_pods for each in workloads)
         return cls(
             requests=requests,
             lost_requests=lost,
             lost_fraction=min(lost / requests, 1.0) if requests else 0.0,
-            time_to_capacity_s=max((wait_s(spike) for each in workloads for spike in each.spikes), default=0.0),
+            time_to_capacity_s=max(waits_s, default=0.0),
             peak_saturation=max((compute_saturation(each).peak() for each in workloads), default=0.0),
             peak_queue_length=max((max(each.queue_length.values, default=0.0) for each in workloads), default=0.0),
             mean_queue_length=sum((Steps.of(each).mean(result.duration_s) for each in queues), 0.0),
@@ -58,7 +62,8 @@ class Totals(Struct, frozen=True, kw_only=True):
             p90_s=_find_latency_s(workloads, "p90"),
             p95_s=_find_latency_s(workloads, "p95"),
             p99_s=_find_latency_s(workloads, "p99"),
-            peak_pods=round(add_series(each.ready_pods for each in workloads).peak()),
+            peak_pods=round(ready.peak()),
+            pod_hours=ready.mean(result.duration_s) * result.duration_s / 3600,
             peak_nodes=round(add_series(group.nodes for group in result.node_groups).peak()),
             node_hours=result.node_hours,
             cost=result.cost,
@@ -90,9 +95,14 @@ def _find_latency_s(workloads: Iterable[WorkloadResult], percentile: str) -> flo
     return max((math.inf if each is None else each for each in found), default=0.0)
 
 
-def wait_s(spike: Spike) -> float:
-    """Return the time from a spike until capacity caught up, which is infinite if it never did."""
-    return math.inf if spike.outcome == "never" else spike.total_s
+def list_waits(workload: WorkloadResult) -> list[Spike | Shortfall]:
+    """Return everything that has a time to capacity."""
+    return [*workload.spikes, *workload.shortfalls]
+
+
+def wait_s(wait: Spike | Shortfall) -> float:
+    """Return the time until capacity caught up, which is infinite if it never did."""
+    return math.inf if wait.outcome == "never" else wait.total_s
 
 
 def count_losses(workloads: Iterable[WorkloadResult]) -> dict[LossReason, float]:

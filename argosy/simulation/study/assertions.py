@@ -80,6 +80,7 @@ METRICS: Final = {
     **_LATENCIES,
     "peak-queue": _Metric("peak_queue_length", _parse_amount, units.format_count, needs_load=True),
     "peak-pods": _Metric("peak_pods", _parse_amount, units.format_count),
+    "pod-hours": _Metric("pod_hours", _parse_amount, units.format_amount),
     "peak-nodes": _Metric("peak_nodes", _parse_amount, units.format_count, is_per_workload=False),
     "node-hours": _Metric("node_hours", _parse_amount, units.format_amount, is_per_workload=False),
     "cost": _Metric("cost", _parse_amount, units.format_amount, is_per_workload=False),

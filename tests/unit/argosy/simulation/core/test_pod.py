@@ -143,3 +143,11 @@ async def test_a_stalled_readiness_probe_follows_its_thresholds() -> None:
     assert [await run.is_ready_at(time_s) for time_s in (25.5, 26.5)] == [True, False]
     run.pod.stall_probes([])
     assert [await run.is_ready_at(time_s) for time_s in (34, 37)] == [False, True]
+
+
+@scene(virtual_time)
+async def test_only_the_application_takes_time_to_start() -> None:
+    probes = {name: {"periodSeconds": 10} for name in ("livenessProbe", "readinessProbe")}
+    run = Run(PodBehavior(startup_s=60), containers=[{"name": "app"}, {"name": "proxy", **probes}])
+    proxy = (await run.status_at(50))["containerStatuses"][1]
+    assert (proxy["ready"], proxy["restartCount"], run.times_s[ProcessState.SERVING]) == (True, 0, [])

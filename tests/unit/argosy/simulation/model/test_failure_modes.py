@@ -62,6 +62,9 @@ def test_overload_restarts_pods_only_if_it_is_heavy_and_outlasts_the_probe() -> 
     heavy, mild, short = result.workloads
     assert (heavy.restarts > 0, mild.restarts, short.restarts) == (True, 0, 0)
     assert 32 <= heavy.ready_pods.times_s[1] <= 43, "three attempts, 10 s apart"
+    [spike] = heavy.spikes
+    assert (spike.scaling_s, set(spike.other_s)) == (0, {"no_autoscaler", "failed_probe"})
+    assert (heavy.failed_probes, mild.failed_probes) == (("liveness",), ())
     warnings = " ".join(list_warnings(result))
     assert "heavy: Overloaded pods failed their liveness" in warnings and "short: Its saturation stayed" in warnings
 
@@ -83,3 +86,9 @@ def test_start_up_cpu_that_outlasts_readiness_makes_an_hpa_add_pods_without_load
     jvm = web(steps(1), startup_cpu_cores=0.9, startup_cpu_s=200.0)
     [result] = run([jvm], build_deployment(), build_hpa(4)).workloads
     assert (max(result.desired_pods.values), result.lost_requests) == (4, 0)
+
+
+def test_a_pod_that_is_killed_while_it_starts_is_not_called_new() -> None:
+    probes = {"livenessProbe": {"tcpSocket": {"port": 80}}}
+    [result] = run([web(steps(10), startup_s=90.0)], deployment("web", 1, probes)).workloads
+    assert [(each.start_s, each.outcome, each.cause) for each in result.shortfalls] == [(0, "never", "crash_loop")]

@@ -158,3 +158,13 @@ def test_served_and_lost_requests_add_up_to_the_load_however_often_the_model_is_
         assert integrate(result.lost_rps, 300) == pytest.approx(result.lost_requests, rel=1e-3)
         lost.append(result.lost_requests)
     assert lost[0] == pytest.approx(lost[1], rel=1e-4)
+
+
+def test_scaling_by_hand_is_not_put_down_to_an_autoscaler() -> None:
+    script = Script(steps(50, (10, 300)))
+    script.supply.autoscaler = None
+    script.scale(20, 2)
+    script.scale(25, 3)
+    script.make_ready(40)
+    [spike] = script.finish(60).spikes
+    assert (list_phases(spike), spike.other_s, spike.total_s) == ((0, 0, 0, 0, 20), {"no_autoscaler": 10}, 30)

@@ -76,3 +76,35 @@ def test_no_variant_wins_if_an_assumed_input_makes_the_ranges_overlap() -> None:
     first, ranges, *_ = answer(Study((base, replace(spare, runs=(varied,)))))
     assert first == "The simulation cannot tell whether spare or base loses the fewest requests."
     assert ranges.endswith("to 4.44% for spare; 4.17% to 4.72% for base.")
+
+
+def timed(name: str, lost: float, p95_s: float, pods: int = 3) -> Variant:
+    web = replace(spiking_workload(), lost={"hpa": lost}, latency_s={"p95": p95_s}, ready_pods=steps({0: pods}))
+    return Variant(name, (run_of(web),))
+
+
+def test_latency_decides_between_variants_that_lose_about_as_little() -> None:
+    variants = (timed("fixed", 0, 0.424), timed("tuned", 400, 0.312), timed("hpa", 300, 0.305))
+    assert answer(Study(variants))[:3] == [
+        "hpa and tuned had the lowest latency.",
+        "The estimated p95 latency was 305ms for hpa; 312ms for tuned; 424ms for fixed.",
+        "fixed lost no requests and cost 0.50.",
+    ]
+
+
+def test_latency_does_not_make_up_for_a_real_loss() -> None:
+    sentences = answer(Study((timed("fast", 20_000, 0.1), timed("safe", 0, 0.4))))
+    assert sentences[0] == "safe lost no requests and cost 0.50."
+    assert "The estimated p95 latency was 400ms for safe; 100ms for fast." in sentences
+
+
+def test_no_variant_is_the_fastest_if_the_ranges_overlap() -> None:
+    fast, slow = timed("fast", 0, 0.1), timed("slow", 0, 0.4)
+    varied = replace(fast.runs[0], variations=(Variation(("startup",), True, slow.runs[0]),))
+    first, *_ = answer(Study((replace(fast, runs=(varied,)), slow)))
+    assert first == "The simulation cannot tell whether fast or slow has the lower latency."
+
+
+def test_pod_hours_tell_variants_on_the_same_nodes_apart() -> None:
+    study = Study((timed("big", 0, 0.1, pods=8), timed("small", 0, 0.105)))
+    assert answer(study)[1:] == ["Each cost 0.50.", "The pod hours were 3.00 for small; 8.00 for big."]

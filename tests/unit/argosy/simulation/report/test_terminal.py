@@ -21,6 +21,7 @@ def test_a_comparison_shows_variants_side_by_side_and_ends_with_the_assertions()
     lines = [" ".join(line.split()) for line in report(comparison()).splitlines()]
     assert lines[0].startswith("spare lost the fewest")
     assert "Lost share 4.44% (4.17% to 4.72%) 1.67%" in lines
+    assert any(line.startswith("Pod hours 5.61 (5.59 to") and line.endswith(" 5.80") for line in lines)
     assert "new pods were waiting for nodes to boot 36,000 0" in lines
     phases = "2m30s (Metrics 20s, HPA 10s, Scheduling 0s, Node boot 1m30s, Readiness 30s)"
     assert f"- base, web at 10m: {phases}" in " ".join(lines)

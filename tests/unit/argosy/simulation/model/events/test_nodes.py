@@ -8,6 +8,7 @@ import pytest
 
 from argosy.objects.types import JsonObject
 from argosy.simulation.model.run import run_scenario
+from argosy.simulation.report.totals import Totals
 from argosy.simulation.result import Result
 from argosy.simulation.scenario import Event, NodeFailure, SpotReclaim, Upgrade, ZoneOutage
 from tests.unit.argosy.simulation.model.scenarios import (
@@ -37,6 +38,9 @@ def test_a_lost_zone_loses_its_part_until_the_control_plane_notices() -> None:
     assert workload.lost["dead_endpoint"] == pytest.approx(80 * (noticed_s - 10), abs=5)
     assert workload.lost["lost_node"] == pytest.approx(40 * (170 - noticed_s), abs=5)
     assert not workload.spikes and result.events[0].end_s == 110
+    [shortfall] = workload.shortfalls
+    assert (shortfall.start_s, shortfall.outcome, shortfall.cause) == (10, "reached", "lost_node")
+    assert Totals.of(result).time_to_capacity_s == pytest.approx(back_s - 10, abs=1)
 
 
 def test_an_upgrade_with_surge_keeps_the_budget_and_loses_nothing() -> None:
