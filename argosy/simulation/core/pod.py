@@ -161,7 +161,9 @@ class SimulatedPod:
                 self._begin_run(container)
                 await asyncio.sleep(self._behavior.init_s)
                 self._end_run(container["name"], _Exit(0.0))
-        others = replace(self._behavior, startup_s=0.0, crash_after_s=None)
+        others = replace(self._behavior, crash_after_s=None)
+        if others.sidecar_startup_s is not None:
+            others = replace(others, startup_s=others.sidecar_startup_s)
         await asyncio.wait(
             [
                 self._spawn(self._keep_running(container, others if index else self._behavior))

@@ -59,7 +59,7 @@ class ClusterSettings:
 class PodBehavior:
     """How the application in one pod behaves. Times count from the start of its container, and again after a restart.
 
-    Start-up, crashes and `memory_bytes` concern the first container. Other times apply to every regular container.
+    Crashes and `memory_bytes` concern the first container. The other times apply to every regular container.
     """
 
     setup_s: float = 1.0
@@ -80,6 +80,8 @@ class PodBehavior:
     """The same for the other containers, by name."""
     shutdown_s: float = 0.0
     """The time from SIGTERM, which follows the preStop hook, until the application exits."""
+    sidecar_startup_s: float | None = None
+    """If set, this replaces `startup_s` for all containers but the first."""
 
 
 class ProcessState(Enum):

@@ -40,6 +40,7 @@ class Version:
         return PodBehavior(
             setup_s=model.pod_setup_s,
             startup_s=model.startup_s * self._slowdown(pod),
+            sidecar_startup_s=0.0,
             shutdown_s=model.shutdown_s,
             sidecar_memory_bytes={name: each.memory_bytes for name, each in model.sidecars.items()},
             never_ready=self.failure == "never-ready",

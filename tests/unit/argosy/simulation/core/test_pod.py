@@ -146,8 +146,9 @@ async def test_a_stalled_readiness_probe_follows_its_thresholds() -> None:
 
 
 @scene(virtual_time)
-async def test_only_the_application_takes_time_to_start() -> None:
+async def test_a_sidecar_can_start_before_the_application() -> None:
     probes = {name: {"periodSeconds": 10} for name in ("livenessProbe", "readinessProbe")}
-    run = Run(PodBehavior(startup_s=60), containers=[{"name": "app"}, {"name": "proxy", **probes}])
+    behavior = PodBehavior(startup_s=60, sidecar_startup_s=0)
+    run = Run(behavior, containers=[{"name": "app"}, {"name": "proxy", **probes}])
     proxy = (await run.status_at(50))["containerStatuses"][1]
     assert (proxy["ready"], proxy["restartCount"], run.times_s[ProcessState.SERVING]) == (True, 0, [])

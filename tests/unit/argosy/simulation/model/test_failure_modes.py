@@ -92,3 +92,11 @@ def test_a_pod_that_is_killed_while_it_starts_is_not_called_new() -> None:
     probes = {"livenessProbe": {"tcpSocket": {"port": 80}}}
     [result] = run([web(steps(10), startup_s=90.0)], deployment("web", 1, probes)).workloads
     assert [(each.start_s, each.outcome, each.cause) for each in result.shortfalls] == [(0, "never", "crash_loop")]
+
+
+def test_a_sidecars_probe_does_not_wait_for_the_application() -> None:
+    manifest = deployment("web", 1)
+    proxy = {"name": "proxy", "image": "proxy", "livenessProbe": {"tcpSocket": {"port": 9000}}}
+    manifest["spec"]["template"]["spec"]["containers"].append(proxy)
+    [result] = run([web(steps(10), startup_s=50.0)], manifest).workloads
+    assert (result.restarts, result.lost_requests) == (0, 0)
