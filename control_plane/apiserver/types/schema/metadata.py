@@ -39,7 +39,7 @@ LENIENT_FINALIZER_GROUPS: Final = frozenset(
 LENIENT_PREFIX_KINDS: Final = frozenset(
     "CSIDriver CertificateSigningRequest CronJob CustomResourceDefinition DaemonSet Deployment Event "  # noqa: SIM905
     "HorizontalPodAutoscaler Lease PodDisruptionBudget PodTemplate PriorityClass ReplicaSet ResourceQuota "
-    "ResourceSlice Service ServiceCIDR StatefulSet".split()
+    "DeviceTaintRule PodCertificateRequest ResourceSlice Service ServiceCIDR StatefulSet".split()
 )
 """The built-in kinds in whose updates generateName need only be a path segment, instead of a prefix of a name."""
 IMMUTABLE_MESSAGE: Final = "field is immutable"

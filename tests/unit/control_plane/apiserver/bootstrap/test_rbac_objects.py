@@ -29,6 +29,19 @@ async def test_first_release_kubelets_keep_read_access_until_upgraded(api) -> No
     await assert_rejected(node.nodes.list())
 
 
+def test_only_versions_that_serve_a_kind_have_roles_for_it(emulate) -> None:
+    added = {"clustertrustbundles", "devicetaintrules", "podcertificaterequests", "storageversionmigrations/status"}
+    for version, expected in (("1.36", set()), ("1.37", added)):
+        emulate(version)
+        roles = rbac_objects._cluster_roles()
+        assert (
+            added & {name for role in roles for rule in role["rules"] for name in rule.get("resources", ())}
+            == expected
+        )
+        bound = {binding["roleRef"]["name"] for binding in rbac_objects._cluster_bindings()}
+        assert bound <= {role["metadata"]["name"] for role in roles}
+
+
 def test_a_controller_that_may_list_may_watch() -> None:
     """Clients implement lists as watches."""
     listing = [rule for rules in CONTROLLER_ROLES.values() for rule in rules if "list" in rule["verbs"]]
