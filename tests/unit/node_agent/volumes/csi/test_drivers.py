@@ -30,7 +30,7 @@ async def test_a_driver_is_listed_while_it_is_registered(world):
     assert (meta.labels(node)[ZONE], meta.annotations(node)[IDS]) == ("a", f'{{"{NAME}":"id-1"}}')
     await world.deregister()
     node = world.api.one("nodes", NODE)
-    assert (csi_node_drivers(world), meta.labels(node)[ZONE], meta.annotations(node).get(IDS)) == ([], "a", None)
+    assert (csi_node_drivers(world), meta.labels(node)[ZONE], meta.annotations(node).get(IDS)) == (None, "a", None)
 
 
 @scene(run_with_driver)
