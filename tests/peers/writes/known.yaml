@@ -60,7 +60,6 @@
   - 'object \.metadata\.managedFields\S+f:volumes.*f:image'
   - 'object \.metadata\.managedFields\S+f:projected\.f:sources = .* <- .*(clusterTrustBundle|podCertificate)'
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
-  - ' CustomResource \w+/status object \.metadata\.managedFields = .* \| "\(absent\)" <- .*"spec"'
   - 'ServiceCIDR replace/ object \S+peers/Update/status = .* \| "\(absent\)" <- .*"conditions"'
 - documented: Some checks that were added later apply to every version
   consequence: stricter

@@ -156,7 +156,8 @@ class CustomResourceValidator:
 
     def validate_update(self, new: JsonObject, old: JsonObject) -> list[FieldError]:
         """Return an updated custom resource's errors against its CRD's schema, scale subresource and CEL rules."""
-        found = values.validate(new, self._node, old=old) + embedded.validate(new, self._node, old)
+        found = self._ratchet_duplicates(values.validate(new, self._node, old=old), old)
+        found += embedded.validate(new, self._node, old)
         found += self._scale(new, spec=True)
         return found + self._check_rules(new, old, found)
 
@@ -167,10 +168,20 @@ class CustomResourceValidator:
         found: list[FieldError] = []
         if "status" in new and self._status is not None:
             before = old.get("status", values.MISSING)
-            found = values.validate_subtree(new["status"], self._status, "status", before)
+            found = self._ratchet_duplicates(
+                values.validate_subtree(new["status"], self._status, "status", before), old
+            )
             found += embedded.validate({"status": new["status"]}, self._node, old)
         found += self._scale(new, spec=False)
         return found + self._check_rules(new, old, found)
+
+    def _ratchet_duplicates(self, found: list[FieldError], old: JsonObject) -> list[FieldError]:
+        """Drop the errors for duplicate list items if any list of the old object has duplicates, as upstream does."""
+        others = [error for error in found if error.cause is not errors.CauseType.DUPLICATE]
+        if len(others) == len(found):
+            return found
+        had_duplicates = any(error.cause is errors.CauseType.DUPLICATE for error in values.validate(old, self._node))
+        return others if had_duplicates else found
 
     def _check_rules(self, new: JsonObject, old: JsonObject | None, found: list[FieldError]) -> list[FieldError]:
         if self._evaluator is None:

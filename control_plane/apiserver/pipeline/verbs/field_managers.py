@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
@@ -92,7 +93,7 @@ def _record(
     seen = new
     if not subresource and compiled.reset_fields:
         before = compiled.zero_value if old is None else old
-        if request.resource.kind.custom and not _is_typed(new, before, compiled):
+        if request.resource.kind.custom and not _is_typed(new, before, compiled, compiled.reset_fields):
             new["metadata"].pop("managedFields", None)
             return
         seen = {key: value for key, value in new.items() if key not in compiled.reset_fields}
@@ -108,9 +109,16 @@ def _record(
     )
 
 
-def _is_typed(new: JsonObject, before: JsonObject, compiled: CompiledSchema) -> bool:
-    """Return whether each field that this write will discard, such as status, is unchanged or matches its schema
-    type.
+def can_track_status_update(kind: Kind, new: JsonObject, old: JsonObject, schemas: SchemaRegistry) -> bool:
+    """Return whether managedFields survive a status update. `new` must still have the fields that it discards."""
+    if not kind.custom:
+        return True
+    compiled = schemas.for_kind(kind.group, kind.version, kind.kind)
+    return _is_typed(new, old, compiled, compiled.type.fields.keys() - {"metadata", "status"})
+
+
+def _is_typed(new: JsonObject, before: JsonObject, compiled: CompiledSchema, discarded: Iterable[str]) -> bool:
+    """Return whether each field that this write will discard is unchanged or matches its schema type.
 
     A discarded field of the wrong type does not fail the request. It matters only because upstream drops
     managedFields when the submitted object does not match the schema (apimachinery
@@ -118,7 +126,7 @@ def _is_typed(new: JsonObject, before: JsonObject, compiled: CompiledSchema) -> 
     """
     return all(
         new[key] == before.get(key) or matches_type(new[key], compiled.type.fields[key].type)
-        for key in compiled.reset_fields
+        for key in discarded
         if new.get(key) is not None
     )
 

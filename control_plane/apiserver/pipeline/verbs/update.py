@@ -163,6 +163,9 @@ async def admit_and_validate_update(
     body.ensure_namespace_matches(request, new)
     if request.subresource == "status":
         kind.default_labels(new)
+        if record_managed_fields and not field_managers.can_track_status_update(kind, new, old.obj, context.schemas):
+            new["metadata"].pop("managedFields", None)
+            record_managed_fields = False
         _reset_all_but_status(new, old.obj, kind)
     await offload.run_offloaded(
         request.size_bytes, lambda: _prepare(context, request, new, old.obj, record_managed_fields)

@@ -45,7 +45,12 @@ from argosy.control_plane.apiserver.types.managed_fields.merge import (
     schema_violations,
     with_parent_fields,
 )
-from argosy.control_plane.apiserver.types.managed_fields.walk import ListKeyError, compare_objects, to_field_set
+from argosy.control_plane.apiserver.types.managed_fields.walk import (
+    ListKeyError,
+    compare_objects,
+    present_fields,
+    to_field_set,
+)
 from argosy.control_plane.apiserver.types.patch.errors import to_converter_message
 from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema
 from argosy.objects import errors as status
@@ -183,12 +188,14 @@ class ServerSideApply:
     def _managers(self) -> ManagedFields:
         """Return the live object's decoded managedFields.
 
-        If it has no field managers, its fields are assigned to the manager "before-first-apply".
+        If it has no field managers, the fields that this request can write go to the manager "before-first-apply".
         """
         managed = decode_managed_fields(meta.metadata(self._given).get("managedFields")) or ManagedFields()
         if managed.owners or not self._live:
             return managed
         fields = self._strip(compare_objects(self._compiled.zero_value, self._live, self._type).added)
+        if self._owner.subresource in ("", "status"):
+            fields = self._writable(fields)
         if fields:
             before = FieldManager(UPDATE_OPERATION, BEFORE_FIRST_APPLY_MANAGER, self._api_version)
             managed.owners[before] = OwnedFields(fields, self._api_version, rfc3339(self._now_s))
@@ -209,7 +216,7 @@ class ServerSideApply:
             given = fields.get("f:metadata", {})
             metadata = {key: node for key, node in given.items() if key[2:] not in self._preserved_metadata}
             found = {key: node for key, node in fields.items() if key == "f:status"}
-            if found and (unowned := _UNOWNED_STATUS.get(self._type.go_name)):
+            if found.get("f:status") and (unowned := _UNOWNED_STATUS.get(self._type.go_name)):
                 owned = {key: node for key, node in found["f:status"].items() if key != unowned}
                 found = {"f:status": owned} if owned else {}
             return {**found, "f:metadata": metadata} if metadata else found
@@ -256,7 +263,8 @@ class ServerSideApply:
         for manager, owned in managed.owners.items():
             if manager == self._owner:
                 continue
-            clash = intersection(owned.fields, changed)
+            # An added struct counts with its unset fields, but upstream compares before it fills those in.
+            clash = present_fields(intersection(owned.fields, changed), merged, self._type)
             if clash:
                 conflicts[manager] = clash
             lost = union(clash, removed)

@@ -156,6 +156,23 @@ def _fields_of_map(value: dict[str, Any], owner: SchemaType) -> FieldSetNode:
     return result
 
 
+def present_fields(fields: FieldSetNode, value: Any, value_type: SchemaType) -> FieldSetNode:
+    """Return the subset of `fields` that exists in `value`."""
+    children: dict[str, tuple[Any, SchemaType]] = {}
+    if isinstance(value, dict):
+        children = {"f:" + key: (item, child_type(value_type, key)[0]) for key, item in value.items()}
+    elif isinstance(value, list):
+        groups = group_by_path_element(value, value_type)
+        children = {element: (items[0], value_type.element or ANY_TYPE) for element, items in groups.items()}
+    result: FieldSetNode = {}
+    for element, node in fields.items():
+        if element in children:
+            below = present_fields(node, *children[element]) if node else {}
+            if below or not node or MEMBER_MARKER in node:
+                result[element] = {MEMBER_MARKER: LEAF_NODE, **below} if below and MEMBER_MARKER in node else below
+    return result
+
+
 @dataclass(slots=True)
 class FieldChanges:
     """The sets of fields that an update added, modified and removed."""

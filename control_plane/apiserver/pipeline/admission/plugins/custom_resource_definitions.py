@@ -55,13 +55,15 @@ class CrdAdmission(FieldValidationPlugin):
         stored = meta.spec(attributes.old or {}).get("versions") or ()
         changed = (version for version in versions if version not in stored)  # What was stored stays acceptable.
         try:
-            await offload.run_offloaded(attributes.request.size_bytes, lambda: self._decode(changed))
+            await offload.run_offloaded(
+                attributes.request.size_bytes, lambda: self._decode(changed, attributes.request)
+            )
         except errors.ApiError as error:
             if attributes.request.patch_type in (None, PatchType.APPLY):
                 raise
             raise invalid_patch_error(error.message, orjson.dumps(attributes.obj).decode()) from None
 
-    def _decode(self, versions: Iterable[JsonObject]) -> None:
+    def _decode(self, versions: Iterable[JsonObject], request: ApiRequest) -> None:
         _, check = self._schemas.compile_definition(JSON_SCHEMA_PROPS_TYPE)
         for version in versions:
             status = (version.get("subresources") or {}).get("status")
@@ -73,7 +75,7 @@ class CrdAdmission(FieldValidationPlugin):
                 )
             schema = (version.get("schema") or {}).get("openAPIV3Schema")
             if isinstance(schema, dict):
-                _decode_nested(schema, check, 0)
+                _decode_nested(schema, check, request)
                 if whole_floats.may_contain(orjson.dumps(schema)):
                     version["schema"] = whole_floats.to_integers(version["schema"])
 
@@ -138,7 +140,7 @@ def _approval(crd: JsonObject) -> list[FieldError]:
     return [errors.invalid_value(path, given, detail)]
 
 
-def _decode_nested(schema: dict[str, Any], check: CheckFunction, depth: int) -> None:
+def _decode_nested(schema: dict[str, Any], check: CheckFunction, request: ApiRequest) -> None:
     """Recursively decode, in place, the subschemas of a CRD schema under keys such as `items` and
     `additionalProperties`.
 
@@ -150,7 +152,8 @@ def _decode_nested(schema: dict[str, Any], check: CheckFunction, depth: int) -> 
     ):
         raise errors.bad_request("CustomResourceDefinition cannot be handled: boolean or JSON schema expected")
     if not (isinstance(items := schema.get("items", {}), dict) or (isinstance(items, list) and items)):
-        del schema["items"]  # Go's decoder ignores any other value.
+        del schema["items"]  # Go's decoder ignores any other value, but leaves a pointer that counts as a change.
+        request.raises_generation |= items is not None
     for name in ("items", "additionalProperties", "additionalItems", "dependencies"):
         for nested in _schemas_of(schema.get(name), name):
             found = check(nested)
@@ -160,7 +163,7 @@ def _decode_nested(schema: dict[str, Any], check: CheckFunction, depth: int) -> 
                     raise errors.bad_request(text)
     for name in (*_LISTS, *_ONES, *_MAPS):
         for nested in _schemas_of(schema.get(name), name):
-            _decode_nested(nested, check, depth + 1)
+            _decode_nested(nested, check, request)
 
 
 def _schemas_of(value: Any, name: str) -> list[dict[str, Any]]:

@@ -173,3 +173,38 @@ def test_a_schema_that_earlier_releases_accepted_is_rejected_unless_it_is_stored
     stored = {"schema": {"openAPIV3Schema": root}}
     assert text in validate_version_schema(stored, "v")[0].message
     assert validate_version_schema({"schema": {"openAPIV3Schema": root | {"title": "t"}}}, "v", stored) == []
+
+
+SET = {"type": "array", "items": {"type": "string"}, "x-kubernetes-list-type": "set"}
+
+
+@scene("with_api")
+async def test_an_object_with_duplicate_items_may_gain_more_in_any_list(api) -> None:
+    tabs = await install(api, first=SET, second=SET)
+    await tabs.create(cron_tab("clean", first=["a"]))
+    await store_directly(api, cron_tab("old", first=["a", "a"]))
+    patch = {"spec": {"second": ["b", "b"]}}
+    await assert_rejected(tabs.patch("clean", patch, namespace="default"), 422)
+    assert (await tabs.patch("old", patch, namespace="default"))["spec"]["second"] == ["b", "b"]
+    await assert_rejected(tabs.patch("old", {"spec": {"second": [1]}}, namespace="default"), 422)
+
+
+@pytest.mark.parametrize(("ignored", "is_tracked"), [(["b"], True), ("b", False)])
+@scene("with_api")
+async def test_a_status_update_drops_all_owners_if_its_spec_has_a_wrong_type(api, *, ignored, is_tracked) -> None:
+    tabs = await install(api, first=SET)
+    name = meta.name(await tabs.create(cron_tab(first=["a"])))
+    patched = await tabs.patch(name, {"spec": {"first": ignored}}, namespace="default", subresource="status")
+    assert patched["spec"]["first"] == ["a"]
+    assert ("managedFields" in patched["metadata"]) is is_tracked
+
+
+@pytest.mark.parametrize(("items", "generations"), [("a", [1, 2, 3]), (None, [1, 1, 1])])
+@scene("with_api")
+async def test_ignored_items_increment_the_generation_of_a_crd(api, *, items, generations) -> None:
+    crds = api.client().resource("apiextensions.k8s.io", "v1", "customresourcedefinitions")
+    crd = make_crd()
+    crd["spec"]["versions"][0]["schema"] = {"openAPIV3Schema": object_of(a={"type": "string", "items": items})}
+    written = [await crds.create(crd)]
+    written += [await crds.patch(meta.name(crd), {"spec": crd["spec"]}) for _ in range(2)]
+    assert [meta.generation(each) for each in written] == generations

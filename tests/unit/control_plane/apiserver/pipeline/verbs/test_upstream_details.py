@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
+from functools import partial
+
 import pytest
 
 from argosy.kinds.gated_fields import drop_disabled_fields
 from argosy.kinds.pod import defaults, update
 from argosy.kinds.pod.pod import POD
 from argosy.objects import meta
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.pipeline.verbs.test_empty_values import CONTAINER, deployment, make
@@ -145,3 +149,30 @@ def test_an_ephemeral_container_has_no_allocated_resources() -> None:
     new = make("v1", "Pod", status={"ephemeralContainerStatuses": statuses})
     (error,) = update.validate_status_update(new, make("v1", "Pod"))
     assert error.field == "status.ephemeralContainerStatuses[0].allocatedResourcesStatus"
+
+
+@scene("with_api")
+async def test_an_apply_removes_the_status_of_a_csr_that_its_manager_applied_as_empty(api) -> None:
+    requests = api.client().resource("certificates.k8s.io", "v1", "certificatesigningrequests")
+    pem = b"-----BEGIN CERTIFICATE REQUEST-----\n-----END CERTIFICATE REQUEST-----\n"
+    spec = {"request": b64encode(pem).decode(), "signerName": "example.com/s", "usages": ["client auth"]}
+    csr = make("certificates.k8s.io/v1", "CertificateSigningRequest", spec=spec) | {"metadata": {"name": "a"}}
+    await requests.create(csr)
+    apply_status = partial(requests.patch, "a", type=PatchType.APPLY, field_manager="m", subresource="status")
+    empty = await apply_status(csr | {"status": {}})
+    assert [entry["fieldsV1"] for entry in empty["metadata"]["managedFields"]] == [{"f:status": {}}]
+    invalid = csr | {"status": {"conditions": [{}]}}
+    assert (await apply_status(invalid))["status"] == {}
+    await assert_rejected(apply_status(invalid), 422)
+
+
+@scene("with_api")
+async def test_an_apply_takes_no_field_that_it_leaves_unset_in_a_new_struct(api) -> None:
+    claims = api.client().persistentvolumeclaims
+    source = {"kind": "A", "name": "a", "namespace": "b"}  # It is dropped, but its fields keep their owner.
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "dataSourceRef": source}
+    claim = make("v1", "PersistentVolumeClaim", spec=spec)
+    await claims.create(claim)
+    entries = (await claims.apply(claim, force=True))["metadata"]["managedFields"]
+    [creator] = [entry["fieldsV1"] for entry in entries if entry["operation"] == "Update"]
+    assert creator["f:spec"]["f:dataSourceRef"] == {"f:apiGroup": {}}
