@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import os
 from collections.abc import Generator
 from pathlib import Path
 
@@ -19,6 +20,8 @@ from tests.targets import PYTEST_SHARDS
 
 # These boot a VM, so they run only when they are named, as `make test-host` does.
 collect_ignore = ["host"]
+# A cluster like kind's would otherwise create a network in the developer's Docker, and join it.
+os.environ["DOCKER_HOST"] = "unix:///nonexistent/docker.sock"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

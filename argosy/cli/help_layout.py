@@ -32,7 +32,7 @@ FLAG_HEADINGS: Final = {
     "--audit-policy --scheduler-config",
     "etcd options": "--stores --store-disk --etcd-servers --etcd-ca --etcd-certificate --etcd-key",
     "Network options": "--node-ip --ip-family --cni --disable-network-policy --proxy-mode --uplink --segments "
-    "--publish --ignore-firewall",
+    "--network --publish --ignore-firewall",
     "Image registry options": "--registry --registries --local-registry --local-registry-port",
     "Add-on options": "--ingress --ingress-port --gateway --snapshots",
     "kind compatibility options": "--like-kind --image --strict-version",

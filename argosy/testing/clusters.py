@@ -110,6 +110,7 @@ class Cluster(BaseCluster):
         kubernetes_version: str = "",
         node_disk: str = "",
         store_disk: str = "",
+        network: str = "",
     ) -> Cluster:
         """Create a cluster with `argosy up`, and return once every node is Ready. Remove it with `stop`.
 
@@ -118,11 +119,13 @@ class Cluster(BaseCluster):
         With several `segments`, nodes are spread over that many subnets and pod traffic between them is tunnelled.
         `kubernetes_version`, such as `1.34`, selects another version than the default.
         `node_disk` and `store_disk`, such as `4Gi`, give each node or etcd member the disk that a power cut needs.
+        Clusters with the same `network` reach each other and the host.
         """
         cluster = cls._with_temp_kubeconfig(name or leftovers.generate_cluster_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
         kind += ["--node-disk", node_disk] if node_disk else []
         kind += ["--store-disk", store_disk] if store_disk else []
+        kind += ["--network", network] if network else []
         if api_only:
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
         if ip_family:

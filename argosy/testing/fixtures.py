@@ -133,6 +133,7 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
                 api_only=api_only,
                 node_disk=options.node_disk,
                 store_disk=options.store_disk,
+                network=options.network,
             )
         stack.callback(running.leave if exists or options.keep_cluster else running.stop)
         if os.geteuid() != 0 and not running.api_only:
@@ -183,6 +184,8 @@ def _cluster_exists(name: str, options: PluginOptions) -> bool:
     if config is not None and not config.api_only:
         if options.node_disk and not all(node.disk_bytes for node in config.nodes):
             pytest.fail(f"--argosy-node-disk: cluster {name!r} has nodes without their own disks", pytrace=False)
+        if options.network and options.network != (config.network or "none"):
+            pytest.fail(f"--argosy-network: cluster {name!r} is not on that network", pytrace=False)
         if options.store_disk and not config.store_disk_bytes:
             pytest.fail(f"--argosy-store-disk: the etcd members of cluster {name!r} have no disks", pytrace=False)
     return config is not None

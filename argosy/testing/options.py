@@ -57,6 +57,7 @@ class PluginOptions:
     kubernetes_version: str = ""
     node_disk: str = ""
     store_disk: str = ""
+    network: str = ""
     upstream_timing: bool = False
 
 
@@ -106,6 +107,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         text = f"Give each {owner} of `cluster` its own disk of this size, which `chaos.power_cut` needs."
         group.addoption(f"--argosy-{name}-disk", metavar="SIZE", help=text)
         parser.addini(f"argosy_{name}_disk", f"Default for --argosy-{name}-disk.")
+    group.addoption("--argosy-network", metavar="NAME", help="Put `cluster` on this shared network.")
+    parser.addini("argosy_network", "Default for --argosy-network.")
     group.addoption(
         "--argosy-upstream-timing",
         action="store_true",
@@ -177,6 +180,7 @@ def read_options(config: pytest.Config) -> PluginOptions:
         kubernetes_version=_kubernetes_version(config),
         node_disk=config.getoption("argosy_node_disk") or config.getini("argosy_node_disk"),
         store_disk=config.getoption("argosy_store_disk") or config.getini("argosy_store_disk"),
+        network=config.getoption("argosy_network") or config.getini("argosy_network"),
         upstream_timing=config.getoption("argosy_upstream_timing") or config.getini("argosy_upstream_timing"),
     )
 

@@ -311,7 +311,7 @@ def main() -> None:
         raise StepError(f"cluster {name!r} already exists, and this job would remove it: choose another cluster_name")
     append_to_runner_file("GITHUB_STATE", "started=true")
     if os.environ.get(NETWORK_VARIABLE, "") not in ("", "kind"):
-        print(f"::warning::{NETWORK_VARIABLE} is ignored, because each cluster has its own network")
+        print(f"::warning::{NETWORK_VARIABLE} is ignored, because clusters share the network kind")
     start_cluster(argosy, "up", *cluster_flags(), *flags)
     context = name if name == "argosy" else f"argosy-{name}"
     export = (argosy.with_name("kind"), "export", "kubeconfig", "--adopt")

@@ -20,6 +20,8 @@ from argosy.pod_network import nft_counters
 NFT_TABLE: Final = "argosy_chaos"
 PACKET_MARK_BASE: Final = 0x00C4A000
 """The base of the packet mark, to which a member's number is added."""
+SHARED_PORT_MEMBER: Final = "shared/network"
+"""Stands for the host, containers and other clusters, which are all behind one port of a LAN on a shared network."""
 LOSS_RESOLUTION: Final = 10_000
 _RESOLUTION_RULES: Final = (
     "meta protocol arp accept",
@@ -55,6 +57,8 @@ class LinkFaults:
     """The blocked pairs of each partition, by the name of its counter."""
     addresses: Mapping[str, str] = field(default_factory=dict)
     """The IPv4 address of each member."""
+    peer_macs: Mapping[str, str] = field(default_factory=dict)
+    """The first four bytes of the MAC addresses of each other cluster that a partition names."""
 
 
 @dataclass(frozen=True)
@@ -78,6 +82,10 @@ def render_nft_script(
         number = numbers[member]
         out = _ingress_rules(member, link_faults)
         into = _egress_rules(member, numbers, link_faults)
+        for peer, prefix in link_faults.peer_macs.items() if member == SHARED_PORT_MEMBER else ():
+            match = f"& ff:ff:ff:ff:00:00 == {prefix}:00:00"
+            out = [*(out or ()), f"ether saddr {match} meta mark set {PACKET_MARK_BASE + numbers[peer]:#x}"]
+            into += [f"ether daddr {match} {rule}" for rule in _egress_rules(peer, numbers, link_faults)]
         for suffix, device in (("", ports[member]), ("_second", (link_faults.second_ports or {}).get(member))):
             if device and out is not None:
                 mark = f"meta mark set {PACKET_MARK_BASE + number:#x}"

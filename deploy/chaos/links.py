@@ -22,11 +22,12 @@ from argosy.deploy.chaos import delay_relay_processes, journal, link_rules, link
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.hits import link_counts, link_readings
-from argosy.deploy.chaos.link_rules import LinkFaults, PacketLossRule
+from argosy.deploy.chaos.link_rules import SHARED_PORT_MEMBER, LinkFaults, PacketLossRule
 from argosy.deploy.chaos.link_shaping import LinkShaping
 from argosy.deploy.chaos.vocabulary import EGRESS, INGRESS, direction_of
 from argosy.deploy.linux import netns
 from argosy.deploy.network.lan import BRIDGE_NAME, veth_name
+from argosy.deploy.network.machine_link import LAN_SIDE_DEVICE
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -233,13 +234,18 @@ def _replace_rules(cluster: LocalCluster, faults: list[Fault], moving: Collectio
     here = list_devices(cluster.layout.netns_name("lan"))
     present = [member for member in members if veth_name(member) in here]
     relayed = [member for member in present if _port(member, is_relayed=True) in here]
+    peer_macs = {peer: mac for fault in faults for peer, mac in fault.settings.get("peer_macs", {}).items()}
+    is_shared = bool(cluster.config.network) and LAN_SIDE_DEVICE in here
+    members += [SHARED_PORT_MEMBER, *peer_macs] if is_shared else []
     link_faults = replace(
         compute_link_faults(faults, members),
+        peer_macs=peer_macs,
         relayed_veths={member: veth_name(member) for member in relayed if member not in moving},
         second_ports={member: veth_name(member) for member in relayed if member in moving},
         addresses={each.name: each.ip for each in build_topology(cluster.layout, cluster.config).network_members},
     )
     ports = {member: _port(member, is_relayed=member in relayed) for member in present}
+    ports |= {SHARED_PORT_MEMBER: LAN_SIDE_DEVICE} if is_shared else {}
     numbers = {member: number for number, member in enumerate(members, start=1)}
     try:
         _nft(cluster.layout, link_rules.render_nft_script(ports, numbers, link_faults, _list_rules(cluster.layout)))

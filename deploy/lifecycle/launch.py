@@ -64,7 +64,7 @@ def reserve_port(config: ClusterConfig, layout: Layout, requested: int, default:
     from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.machine import preflight
 
-    with locks.hold_file_lock(f"{os.path.dirname(layout.run_dir)}/.port.lock"):
+    with locks.hold_file_lock(layout.allocation_lock_file):
         ports = set()
         for name in cluster.list_clusters():
             with contextlib.suppress(ConfigError, ValueError):

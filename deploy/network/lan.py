@@ -10,15 +10,18 @@ import contextlib
 import ipaddress
 import json
 import os
+import threading
 from collections.abc import Sequence
 
 from argosy import logs
 from argosy.base.ip_families import IPV6, first_in_family, ip_family
 from argosy.base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import netns
-from argosy.deploy.network import api_forwarding, lan_cidrs, machine_link, pod_bridge, segments
+from argosy.deploy.network import api_forwarding, lan_cidrs, machine_link, pod_bridge, segments, shared_bridge
+from argosy.deploy.network.shared_network import SharedNetwork
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
+    IPV6_LINK_PREFIX_BITS,
     LAN_CIDR,
     LAN_GATEWAY_IP,
     LAN_PREFIX_BITS,
@@ -56,12 +59,12 @@ _UPLINK_IPV6 = {"ipv6/conf/default/accept_ra": "2"}
 """Lets the uplink, which is created later, accept router advertisements although the LAN forwards."""
 _MAPPED = "::ffff:0:0/96"
 """IPv4-mapped addresses, which would bypass the unreachable IPv4 routes through the uplink."""
-IPV6_LINK_PREFIX_BITS = 64
 NGINX_USER = "www-data"
 NGINX_ROUTE_TABLE = 80
 _READY_DIRECTORY = "lan"
 BRIDGE_NAME = "br0"
-BRIDGE_MAC = "02:00:0a:4d:00:01"
+MEMBER_MAC_PREFIX = "02:01:"
+"""The start of each member's MAC address. Its IPv4 address follows."""
 _MASQUERADE = """
 table {family} argosy {{
   chain way-out {{
@@ -86,10 +89,11 @@ class Lan:
         services: Sequence[str] = (SERVICE_CIDR,),
         is_segmented: bool = False,
         pod_bridges: bool = True,
+        shared: SharedNetwork | None = None,
     ) -> None:
         """Take the LAN's CIDR as `lan`. With `uplink`, nodes and pods get outbound access through `UPLINK_DEVICE`.
 
-        The LAN always has IPv4, and also IPv6 if a pod CIDR does.
+        The LAN always has IPv4, and also IPv6 if a pod CIDR does. With `shared`, it is part of that network.
         """
         self._layout = layout
         self._lan = lan
@@ -99,6 +103,10 @@ class Lan:
         self._has_ipv6 = bool(first_in_family(pods, IPV6))
         self._is_segmented = is_segmented
         self._pod_bridges = pod_bridges
+        self._shared = shared
+        self._members: Sequence[NetworkMember] = ()
+        self._lock = threading.RLock()
+        """Keeps `sync_shared_network`, which has its own thread, from working on half of a LAN."""
         self._marks = f"{layout.run_dir}/{_READY_DIRECTORY}"
         self._alias = f"argosy-{layout.name}"
         """The alias of `lo` in each namespace, which identifies it even if the run directory is gone."""
@@ -111,17 +119,28 @@ class Lan:
 
         Raises CommandError or OSError.
         """
-        os.makedirs(self._marks, mode=0o700, exist_ok=True)
-        if not self._is_complete("lan"):
-            self.remove()
+        with self._lock:
             os.makedirs(self._marks, mode=0o700, exist_ok=True)
-            self._make_bridge()
-        self._connect_machine()
-        missing = [member for member in members if not self._is_complete(member.name)]
-        if missing:
-            self._make_members(missing)
-        for member in members:
-            self._assign_extra_ips(member)
+            if not self._is_complete("lan"):
+                self.remove()
+                os.makedirs(self._marks, mode=0o700, exist_ok=True)
+                self._make_bridge()
+            self._connect_machine()
+            missing = [member for member in members if not self._is_complete(member.name)]
+            if missing:
+                self._make_members(missing)
+            for member in members:
+                self._assign_extra_ips(member)
+            self._members = list({member.name: member for member in (*self._members, *members)}.values())
+            if self._shared is not None:
+                self._shared.sync_members(members)
+
+    def sync_shared_network(self) -> None:
+        """Follow changes of the shared network's bridge and clusters. Raises UserError or OSError."""
+        with self._lock:
+            if self._shared is not None and self._is_complete("lan"):
+                self._shared.sync_members([member for member in self._members if self._is_complete(member.name)])
+                self._shared.attach(BRIDGE_NAME)
 
     def _assign_extra_ips(self, member: NetworkMember) -> None:
         """Put the additional addresses of a host on the LAN, such as a node, on its `lo` device.
@@ -183,8 +202,9 @@ class Lan:
     def remove(self) -> None:
         """Delete all of the cluster's namespaces."""
         members = self._existing()
-        self._unmark("lan")
-        machine_link.remove_host_link(self._layout, has_lan="lan" in members)
+        with self._lock:
+            self._unmark("lan")
+        shared_bridge.detach(self._layout, has_lan="lan" in members)
         self._delete(members)
         for member in _list_names(self._marks):
             os.unlink(f"{self._marks}/{member}")
@@ -251,6 +271,7 @@ class Lan:
 
     def _make_bridge(self) -> None:
         lan = self._layout.netns_name("lan")
+        mac = "02:00:" + ipaddress.IPv4Address(self._gateway).packed.hex(":")
         self._add(["lan"])
         netns.set_sysctls(self._layout.netns_path("lan"), _ROUTER | (_IPV6 | _FORWARDING if self._has_ipv6 else {}))
         refused = (*self._pods, *self._services, *((lan_ipv6_cidr(self._lan), _MAPPED) if self._has_ipv6 else ()))
@@ -258,7 +279,7 @@ class Lan:
             [
                 f"link set lo up alias {self._alias}",
                 # Fix the MAC address, or the bridge would take a port's and change it as ports come and go.
-                f"link add {BRIDGE_NAME} address {BRIDGE_MAC} type bridge",
+                f"link add {BRIDGE_NAME} address {mac} type bridge",
                 *(f"addr add {address} dev {BRIDGE_NAME}" for address in self._on_link(self._gateway)),
                 f"link set {BRIDGE_NAME} up",
                 *(f"route add unreachable {cidr}" for cidr in refused),
@@ -294,9 +315,12 @@ class Lan:
         If that fails, for example because the host now uses the LAN's CIDR for something else, only log a warning.
         A rootless cluster cannot have this link.
         """
-        if is_in_rootless_cluster() or machine_link.has_host_link(self._layout):
+        if is_in_rootless_cluster() or (self._shared is None and machine_link.has_host_link(self._layout)):
             return
         try:
+            if self._shared is not None:
+                self._shared.attach(BRIDGE_NAME)
+                return
             machine_link.remove_host_link(
                 self._layout, has_lan=True
             )  # An interrupted start may have left half of it.
@@ -319,7 +343,7 @@ class Lan:
         for member in members:
             device = veth_name(member.name)
             # A machine keeps its MAC address. With a new one, its peers would not reach it for up to a minute.
-            mac = "02:01:" + ipaddress.IPv4Address(member.ip).packed.hex(":")
+            mac = MEMBER_MAC_PREFIX + ipaddress.IPv4Address(member.ip).packed.hex(":")
             peer = f"name eth0 address {mac} netns {layout.netns_name(member.name)}"
             cables.append(f"link add {device} type veth peer {peer}")
             cables.append(f"link set {device} master {BRIDGE_NAME} up")
@@ -343,6 +367,8 @@ class Lan:
                 api_forwarding.install_rules(path, member.ip, member.api_server_ip)
             if member.is_node and self._pod_bridges:
                 pod_bridge.ensure_pod_bridge(path, self._pods)
+            if self._shared is not None:
+                self._shared.prepare_member(member)
             self._mark(member.name)
 
     def _delete(self, members: Sequence[str]) -> None:

@@ -56,6 +56,8 @@ def choose_lan_cidr(config: ClusterConfig) -> str:
         return LAN_CIDR
     others = map(ipaddress.ip_network, other_cluster_cidrs(config.name).values())
     taken = [*list_routed_networks(ipv6), *others, *map(ipaddress.ip_network, named)]
+    for peer in list_peers(config):
+        taken += map(ipaddress.ip_network, (*peer.pod_cidrs, *peer.service_cidrs))
     for candidate in usable:
         if not any(wanted.overlaps(network) for wanted in _of_lan(candidate, ipv6) for network in taken):
             return candidate
@@ -72,11 +74,11 @@ def describe_overlaps(config: ClusterConfig) -> list[str]:
     ]
 
 
-def check_cidr_is_free(lan: str, *, ipv6: bool = False) -> None:
+def check_cidr_is_free(lan: str, *, ipv6: bool = False, except_device: str = "") -> None:
     """Raise CidrInUseError if a route on this machine overlaps the CIDR. May also raise CommandError."""
     for network, device in list_routed_networks(ipv6).items():
         for wanted in _of_lan(lan, ipv6):
-            if network.overlaps(wanted):
+            if network.overlaps(wanted) and device != except_device:
                 raise CidrInUseError(f"{wanted} is in use on this machine: it has a route for {network} via {device}")
 
 
@@ -98,12 +100,23 @@ def list_routed_networks(ipv6: bool) -> dict[IpNetwork, str]:
 
 def other_cluster_cidrs(name: str) -> dict[str, str]:
     """Return the LAN CIDRs of the other clusters on this machine, running or not, by name."""
+    return {other: found.lan for other, found in _load_others(name).items()}
+
+
+def list_peers(config: ClusterConfig) -> list[ClusterConfig]:
+    """Return the other clusters on this cluster's shared network, running or not."""
+    others = _load_others(config.name).values() if config.network else ()
+    return [other for other in others if other.network == config.network]
+
+
+def _load_others(name: str) -> dict[str, ClusterConfig]:
+    """Return the configuration of each other cluster that has a valid LAN, by name."""
     result = {}
     for other in cluster.list_clusters():
         with contextlib.suppress(ConfigError, ValueError):
             found = cluster.load_config(Layout(other))
-            if found is not None and found.is_on_lan and other != name:
-                result[other] = str(ipaddress.IPv4Network(found.lan))
+            if found is not None and found.is_on_lan and other != name and ipaddress.IPv4Network(found.lan):
+                result[other] = found
     return result
 
 

@@ -13,6 +13,7 @@ from argosy.base.ip_families import IPV6
 from argosy.deploy.network import machine_link, machine_network
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.machine_network import MachineNetwork
+from argosy.deploy.network.shared_network import SharedNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import NetworkMember, Topology, build_host_topology, build_lan_topology
@@ -63,6 +64,7 @@ def build_network(layout: Layout, config: ClusterConfig) -> ClusterNetwork:
             services=config.service_cidrs,
             is_segmented=config.segments > 1,
             pod_bridges=config.has_builtin_cni,
+            shared=SharedNetwork(layout, config) if config.network else None,
         )
     return MachineNetwork(
         layout,

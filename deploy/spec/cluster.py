@@ -228,6 +228,12 @@ class ClusterConfig:
     """The gRPC addresses of a remote control plane. If set, `stores` and `apiservers` are 0."""
     lan: str = LAN_CIDR
     """The CIDR of the cluster's private LAN, unique per cluster. Used unless `address` is set."""
+    network: str = ""
+    """The network that the LAN shares with the host and with other clusters, or empty if it is private."""
+    docker_bridge: str = ""
+    """The bridge of Docker's network of that name, if Docker ran when the cluster was created."""
+    docker_subnet: str = ""
+    """The IPv4 subnet of that bridge."""
     address: str = ""
     """This machine's address if the components use the host's network, or empty for a private LAN."""
     second_address: str = ""
@@ -463,6 +469,7 @@ def encode_config(config: ClusterConfig) -> bytes:
         ("endpoint", None),
         ("store_peers", ()),
         ("upstream_timing", False),
+        *((name, "") for name in ("network", "docker_bridge", "docker_subnet")),
     ):
         if written[name] == usual:
             del written[name]  # omitting defaults lets older releases read the file

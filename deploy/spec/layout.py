@@ -25,6 +25,7 @@ MAX_CLUSTER_NAME_LENGTH: Final = 49
 LAN_CIDR: Final = "10.77.0.0/16"
 """The LAN of a machine's first cluster. `argosy.deploy.network.lan_cidrs` assigns others to further clusters."""
 LAN_PREFIX_BITS: Final = 16
+IPV6_LINK_PREFIX_BITS: Final = 64
 LAN_GATEWAY_IP: Final = "10.77.0.1"
 MACHINE_IP: Final = "10.77.0.2"
 """The source address that pods see for connections from the host."""
@@ -234,6 +235,11 @@ class Layout:
     def lock_file(self) -> str:
         """The lock for commands that change the cluster. It is outside the run directory, which they may delete."""
         return f"{os.path.dirname(self.run_dir)}/.{self.name}.lock"
+
+    @property
+    def allocation_lock_file(self) -> str:
+        """The lock for what all of this user's clusters draw on: ports, CIDRs and shared bridges."""
+        return f"{os.path.dirname(self.run_dir)}/.port.lock"
 
     @property
     def renewal_lock_file(self) -> str:

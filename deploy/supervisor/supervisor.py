@@ -30,6 +30,7 @@ from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.credentials import renewal
 from argosy.deploy.linux import cgroups, children, netns, time_limits
 from argosy.deploy.linux.children import RunningProcess
+from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.network import build_network, build_topology
 from argosy.deploy.network.registry_gateway import RegistryGateway
 from argosy.deploy.nodes import disks, image_recovery, node
@@ -162,6 +163,11 @@ class Supervisor:
 
                 isolation = ClusterIsolation(self.layout, self.config.lan, ipv6=IPV6 in self.config.ip_families)
                 tasks.append(background.spawn_restarting(isolation.run, "cluster isolation"))
+            if self.config.network and isinstance(self.network, Lan):
+                from argosy.deploy.supervisor.peer_clusters import PeerClusters
+
+                peers = PeerClusters(self.layout, self.network)
+                tasks.append(background.spawn_restarting(peers.run, "peer clusters"))
             if self.config.has_control_plane:
                 tasks += self._start_api_clients()
             await self._stopping.wait()

@@ -41,6 +41,7 @@ NetworkPolicy: network/test_network_policy.py::test_policies_are_enforced_on_one
 DNS: kubernetes/dns.md
 IPv6 and dual stack: network/test_ipv6.py::test_pods_reach_pods_services_and_nodes
 CNI plugins: network/test_other_cni.py::test_pods_on_a_third_party_cni_and_the_control_plane_reach_each_other
+Shared networks: cluster/test_ci_jobs.py::test_the_node_reaches_the_host_at_its_gateway
 Host firewalls: cluster/test_firewall.py::test_pods_have_a_network_beside_docker_and_ufw
 Ingress: network/test_ingress.py::test_paths_and_default_backend
 Gateway API 1.6: kubernetes/gateway.md

@@ -157,6 +157,7 @@ def _check_immutable_flags(existing: ClusterConfig, options: UpOptions) -> None:
             flag_values.NO_NETWORK_POLICY_FLAG in existing.flags.get("proxy", ()),
         ),
         ("--segments", options.segments is not None, options.segments == existing.segments),
+        ("--network", bool(options.network), options.network == (existing.network or "none")),
         ("--uplink", options.uplink is not None, options.uplink == existing.uplink),
         ("--flag", bool(options.flag), has_flags(existing, process_flags.parse_process_flags(options.flag or []))),
         (

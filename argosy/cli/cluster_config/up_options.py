@@ -59,6 +59,13 @@ class UpOptions:
             help="Give nodes and pods outbound network access. [default: on if the host has a default route]"
         ),
     ] = None
+    network: Annotated[
+        str,
+        typer.Option(
+            help="Share this network with the host, other clusters and Docker's containers, or none. "
+            "[default: kind for a cluster like kind's, otherwise none]"
+        ),
+    ] = ""
     node_cpus: Annotated[float, typer.Option(help="CPUs per node. 0 means all of the host's CPUs.")] = 0.0
     node_memory: Annotated[
         str,

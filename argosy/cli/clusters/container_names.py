@@ -1,6 +1,6 @@
 """Lets nodes and pods reach a Docker container by name, as `docker network connect kind` does for kind's nodes.
 
-The cluster reaches the container's own address through its uplink, so only the name needs adding.
+The cluster reaches the container's address on Docker's bridge or through its uplink, so only the name needs adding.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def add_container(layout: Layout, address: str, names: Sequence[str]) -> None:
     if invalid := [name for name in names if not _NAME.fullmatch(name)]:
         raise UserError(f"{invalid[0]!r} is not a valid host name")
     config = require_config(layout)
-    if not config.uplink:
+    if not config.uplink and not config.docker_bridge:
         raise UserError(f"cluster {layout.name!r} cannot reach {names[0]}, because it has no outbound access")
     for node in config.nodes:
         if node.should_run:

@@ -17,7 +17,7 @@ class _Subnet(dict[str, str]):
     """An entry of a network's `IPAM.Config`, which prints as Docker's struct does because scripts cut it up."""
 
     def __str__(self) -> str:
-        return f"{{{self['Subnet']}   map[]}}"
+        return f"{{{self['Subnet']}  {self.get('Gateway', '')} map[]}}"
 
 
 def describe_clusters(objects_program: Sequence[str]) -> dict[str, Any]:
@@ -50,8 +50,11 @@ def inspect(arguments: Sequence[str], object_type: str, objects_program: Sequenc
         return None
     if NETWORK_NAME in given.names:
         known[NETWORK_NAME]["Containers"] |= docker_network.list_endpoints(docker_network.find_docker())
-        if len(clusters) > 1:
-            print(f"docker: each Argosy cluster has its own network; this is that of {clusters[-1]}", file=sys.stderr)
+        shared = [each for each in described["networks"].values() if "Gateway" in each["IPAM"]["Config"][0]]
+        for network in shared if known[NETWORK_NAME] in shared else ():
+            known[NETWORK_NAME]["Containers"] |= network["Containers"]
+        if len(clusters) > max(len(shared), 1):
+            print(f"docker: not all clusters share a network; this is that of {clusters[-1]}", file=sys.stderr)
     return _print_objects([known[name] for name in given.names], given.format)
 
 

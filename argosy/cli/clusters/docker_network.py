@@ -1,7 +1,7 @@
 """Makes the containers on Docker's own network `kind` reachable by name from Argosy's clusters.
 
-Argosy's nodes are not on that network, but reach its addresses through their uplink. The network still exists, so
-that containers on it reach each other and `docker inspect` shows their addresses.
+Root's clusters are on that network's bridge (`argosy.deploy.network.shared_network`). Others reach its addresses
+through their uplink. Neither kind can use Docker's DNS server, which exists only inside containers.
 """
 
 from __future__ import annotations
@@ -40,10 +40,14 @@ def _query(docker: Path | None, *arguments: str) -> list[dict[str, Any]]:
     return []
 
 
+def inspect_network(docker: Path | None, name: str) -> dict[str, Any]:
+    """Return what Docker reports about a network, which is nothing if it lacks it or does not run."""
+    return next(iter(_query(docker, "network", "inspect", name)), {})
+
+
 def list_endpoints(docker: Path | None) -> dict[str, Any]:
     """Return the `Containers` of Docker's network, without the nodes of real kind clusters."""
-    networks = _query(docker, "network", "inspect", NETWORK_NAME)
-    endpoints = (networks[0].get("Containers") if networks else None) or {}
+    endpoints = inspect_network(docker, NETWORK_NAME).get("Containers") or {}
     return {key: each for key, each in endpoints.items() if not KIND_NODE_NAME.fullmatch(each["Name"])}
 
 
@@ -60,7 +64,7 @@ def list_names_by_address(docker: Path | None) -> dict[str, list[str]]:
 
 def ensure_network(docker: Path) -> None:
     """Create Docker's network if it is missing, as kind does. Raises CalledProcessError."""
-    if not _query(docker, "network", "inspect", NETWORK_NAME):
+    if not inspect_network(docker, NETWORK_NAME):
         subprocess.run([docker, "network", "create", NETWORK_NAME], stdout=subprocess.DEVNULL, check=True)
 
 

@@ -17,9 +17,18 @@ from argosy.cli.clusters import container_names, docker_lifecycle, kind_program
 from argosy.cli.clusters.docker_queries import NETWORK_NAME, node_labels
 from argosy.cli.options import enter_cluster, format_error
 from argosy.deploy.lifecycle import cluster_nodes, launch
-from argosy.deploy.network.lan import IPV6_LINK_PREFIX_BITS
+from argosy.deploy.network import shared_network
 from argosy.deploy.spec import cluster
-from argosy.deploy.spec.layout import LAN_PREFIX_BITS, Layout, address_in_family, lan_ipv6_cidr, node_ip
+from argosy.deploy.spec.layout import (
+    IPV6_LINK_PREFIX_BITS,
+    LAN_PREFIX_BITS,
+    MACHINE_IP,
+    Layout,
+    address_in_family,
+    lan_ipv6_cidr,
+    node_ip,
+    translate_to_lan,
+)
 from argosy.objects.errors import ApiError
 
 
@@ -29,6 +38,12 @@ def _addresses(config: cluster.ClusterConfig, node: cluster.NodeConfig) -> tuple
     return address, address_in_family(address, IPV6) if IPV6 in config.ip_families else ""
 
 
+def _gateways(config: cluster.ClusterConfig) -> tuple[str, ...]:
+    """Return the host's IPv4 and IPv6 addresses on a shared network, or none on a private one."""
+    address = translate_to_lan(config.lan, MACHINE_IP)
+    return (address, address_in_family(address, IPV6)) if config.network else ()
+
+
 def build_container(
     config: cluster.ClusterConfig, node: cluster.NodeConfig, *, pid: int, is_paused: bool = False
 ) -> dict[str, Any]:
@@ -36,6 +51,7 @@ def build_container(
     four, six = _addresses(config, node)
     endpoint = {"IPAddress": four, "IPPrefixLen": LAN_PREFIX_BITS, "GlobalIPv6Address": six}
     status = "exited" if not pid else "paused" if is_paused else "running"
+    endpoint |= {"Gateway": _gateways(config)[0]} if config.network else {}
     return {
         "Id": node.name,
         "Name": f"/{node.name}",
@@ -51,18 +67,21 @@ def build_container(
 def build_network(config: cluster.ClusterConfig, running: Collection[str]) -> dict[str, Any]:
     """Return what `docker network inspect kind` prints for a cluster's LAN and its running nodes.
 
-    It has no gateway, because scripts use that address to reach the host, and the LAN's gateway is not the host.
+    Scripts use the gateway to reach the host, so it is the host's address, which only a shared network has.
     """
     has_ipv6 = IPV6 in config.ip_families
     # The fourth group is written out, because scripts copy the first four.
     ipv6_subnet = lan_ipv6_cidr(config.lan).replace("::/48", f":0::/{IPV6_LINK_PREFIX_BITS}")
+    pools = [{"Subnet": subnet} for subnet in (config.lan, ipv6_subnet)[: 1 + has_ipv6]]
+    for pool, gateway in zip(pools, _gateways(config), strict=False):
+        pool["Gateway"] = gateway
     addresses = {node.name: _addresses(config, node) for node in config.nodes if node.name in running}
     return {
         "Name": NETWORK_NAME,
         "Id": NETWORK_NAME,
         "Driver": "bridge",
         "EnableIPv6": has_ipv6,
-        "IPAM": {"Config": [{"Subnet": subnet} for subnet in (config.lan, ipv6_subnet)[: 1 + has_ipv6]]},
+        "IPAM": {"Config": pools},
         "Containers": {
             name: {
                 "Name": name,
@@ -75,7 +94,11 @@ def build_network(config: cluster.ClusterConfig, running: Collection[str]) -> di
 
 
 def _describe_clusters() -> dict[str, Any]:
-    """Return the network of each cluster, oldest first, and the nodes of all of them."""
+    """Return the network of each cluster, oldest first, and the nodes of all of them.
+
+    `hosts` has the address of each node that containers on Docker's network can connect to.
+    """
+    hosts: dict[str, str] = {}
     networks, containers = {}, {}
     for name in sorted(kind_program.list_own_clusters(), key=kind_program.read_creation_time):
         layout = Layout(name)
@@ -84,11 +107,13 @@ def _describe_clusters() -> dict[str, Any]:
             continue
         running = cluster_nodes.node_pids(layout) if launch.is_running(layout) else {}
         networks[name] = build_network(config, running)
+        if config.network == NETWORK_NAME and shared_network.plan_link(config).docker_subnet:
+            hosts |= {node.name: _addresses(config, node)[0] for node in config.nodes}
         paused = docker_lifecycle.list_paused(layout)
         for node in config.nodes:
             pid = running.get(node.name, 0)
             containers[node.name] = build_container(config, node, pid=pid, is_paused=node.name in paused)
-    return {"networks": networks, "containers": containers}
+    return {"networks": networks, "containers": containers, "hosts": hosts}
 
 
 def _connect(names_by_address: dict[str, list[str]], clusters: Sequence[str]) -> None:

@@ -115,12 +115,19 @@ def _join_network(arguments: Sequence[str], docker: Path, objects_program: Seque
 
     Return None if there is no cluster. Raises CalledProcessError.
     """
-    if not docker_inspect.describe_clusters(objects_program)["networks"]:
+    described = docker_inspect.describe_clusters(objects_program)
+    if not described["networks"]:
         return None
     docker_network.ensure_network(docker)
     if arguments[0] != "network":
-        print("docker: this container cannot connect to Argosy's nodes; --network host can", file=sys.stderr)
+        hosts = [f"--add-host={name}:{address}" for name, address in described.get("hosts", {}).items()]
+        if not hosts:
+            print("docker: this container cannot connect to Argosy's nodes; --network host can", file=sys.stderr)
+        flags_start = 2 if arguments[0] == "container" else 1
+        arguments = [*arguments[:flags_start], *hosts, *arguments[flags_start:]]
         if not any(re.fullmatch(r"--detach(=true)?|-[it]*d[itp]*", each) for each in arguments):
+            if hosts:
+                _replace_process([str(docker), *arguments])
             return None
     if code := subprocess.run([docker, *arguments], check=False).returncode:
         return code

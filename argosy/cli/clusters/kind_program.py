@@ -106,7 +106,7 @@ def _create_cluster(given: Namespace) -> None:
         flags += [f"--image={image}" for image in given.image[-1:] if image]
         flags += [f"--wait={wait}" for wait in given.wait[-1:] if not re.fullmatch(r"0[smh]?", wait)]
         if os.environ.get(NETWORK_VARIABLE, "") not in ("", NETWORK_NAME):
-            print(f"Note: {NETWORK_VARIABLE} is ignored, because each cluster has its own network.", file=sys.stderr)
+            print(f"Note: {NETWORK_VARIABLE} is ignored, because clusters share the network kind.", file=sys.stderr)
         marker = _marker(name)
         _log(given, f'Creating cluster "{name}" ...')
         try:

@@ -353,6 +353,7 @@ def _new_cluster(
 ) -> ClusterConfig:
     """Return a new cluster's configuration. Raises ValueError for a bad flag, or NotReady if a host check fails."""
     from argosy.cli.cluster_config import new_cluster
+    from argosy.cli.clusters import network_choice
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.machine import preflight
     from argosy.deploy.network import network
@@ -360,6 +361,7 @@ def _new_cluster(
     from argosy.deploy.spec import external_etcd
 
     config = new_cluster.build_cluster_config(options, file_settings, uplink=uplink)
+    config = replace(config, network=network_choice.choose_network(options, file_settings))
     if options.demo and not config.has_builtin_cni and not config.manifests:
         raise ValueError(
             "--demo: its pods have no network with --cni none; pass a CNI plugin's manifest with --manifests"
@@ -372,7 +374,7 @@ def _new_cluster(
     external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=uplink)
     cleanup.remove_leftovers(layout, progress.step)
     network.check_names_are_free(layout, config)
-    return config
+    return network_choice.join_docker_network(config)
 
 
 def _save_new(layout: Layout, config: ClusterConfig, options: UpOptions) -> ClusterConfig:

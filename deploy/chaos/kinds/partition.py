@@ -2,11 +2,30 @@
 
 from __future__ import annotations
 
+import ipaddress
 from dataclasses import replace
+from typing import Final
 
 from argosy.deploy.chaos import links, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
+from argosy.deploy.network import lan_cidrs
+from argosy.deploy.network.lan import MEMBER_MAC_PREFIX
+
+PEER_PREFIX: Final = "cluster/"
+"""The start of a name that stands for another cluster on the shared network."""
+
+
+def _is_peer(cluster: LocalCluster, name: str) -> bool:
+    return name.startswith(PEER_PREFIX) and name not in cluster.components
+
+
+def _mac_prefix(cluster: LocalCluster, name: str) -> str:
+    """Return the start of the MAC addresses of `cluster/NAME`. Raises FaultError if it is on another network."""
+    for peer in lan_cidrs.list_peers(cluster.config):
+        if name == PEER_PREFIX + peer.name:
+            return MEMBER_MAC_PREFIX + ipaddress.IPv4Network(peer.lan).network_address.packed[:2].hex(":")
+    raise FaultError(f"{name} is no other cluster on this cluster's network; create both with the same --network")
 
 
 class PartitionFault:
@@ -24,11 +43,17 @@ class PartitionFault:
         If only one group is given, all other hosts form the second.
         """
         given: list[list[str]] = [list(group) for group in fault.settings["groups"]]
-        groups = [list(dict.fromkeys(cluster.get_lan_member(name) for name in group)) for group in given]
+        peers = {name: _mac_prefix(cluster, name) for group in given for name in group if _is_peer(cluster, name)}
+        groups = [
+            list(dict.fromkeys(name if name in peers else cluster.get_lan_member(name) for name in group))
+            for group in given
+        ]
         if len(groups) == 1:
             groups.append([member for member in cluster.list_lan_members() if member not in groups[0]])
         if not all(groups):
             raise FaultError("every group of a partition needs at least one component")
+        if sum(any(name in peers for name in group) for group in groups) > 1:
+            raise FaultError("other clusters must all be in one group, because only this cluster's links are cut")
         seen: dict[str, int] = {}
         for number, group in enumerate(groups):
             for member in group:
@@ -36,6 +61,7 @@ class PartitionFault:
                     shared = join_names(cluster.components_on_link(member))
                     raise FaultError(f"{member} cannot be cut off from itself: one link is shared by {shared}")
         settings = {"groups": groups, "isolates": len(given) == 1, **vocabulary.direction_settings(fault)}
+        settings |= {"peer_macs": peers} if peers else {}
         return replace(fault, targets=tuple(groups[0]), settings=settings)
 
     def needs_healing(self, fault: Fault) -> bool:

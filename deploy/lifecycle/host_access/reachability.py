@@ -6,7 +6,7 @@ import sys
 
 from argosy.base.ip_families import IPV6
 from argosy.base.well_known import cluster_name_flag, is_host_root
-from argosy.deploy.network import lan_cidrs, machine_link
+from argosy.deploy.network import lan_cidrs, machine_link, shared_network
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import local_domain
@@ -21,7 +21,8 @@ def print_access_info(layout: Layout, config: ClusterConfig) -> None:
         )
     if config.local_registry_port:
         print(f"Push images to localhost:{config.local_registry_port}/NAME:TAG; pods use them by the same name.")
-    for note in filter(None, (unreachable_reason(layout, config), *lan_cidrs.describe_overlaps(config))):
+    overlaps = (*lan_cidrs.describe_overlaps(config), *shared_network.describe_limits(config))
+    for note in filter(None, (unreachable_reason(layout, config), *overlaps)):
         print(f"Note: {note}.", file=sys.stderr)
 
 

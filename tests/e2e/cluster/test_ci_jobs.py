@@ -8,6 +8,7 @@ import ipaddress
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 import sysconfig
@@ -126,6 +127,15 @@ def test_docker_describes_the_network_and_connects_a_container(job: Job) -> None
     assert (node["State"]["Running"], node["NetworkSettings"]["Networks"]["kind"]["IPAddress"]) == (True, node_ip)
     assert run_script(job, f"nsenter --target {node['State']['Pid']} --uts hostname") == f"{NODE}\n"
     assert ipaddress.ip_address(node_ip) in ipaddress.ip_network(network["IPAM"]["Config"][0]["Subnet"])
+
+
+def test_the_node_reaches_the_host_at_its_gateway(job: Job) -> None:
+    run_script(job, f"{sys.executable} -m argosy.cli kind-shim tools --docker")
+    gateway = run_script(
+        job, f"tools/docker inspect -f '{{{{.NetworkSettings.Networks.kind.Gateway}}}}' {NODE}"
+    ).strip()
+    with socket.create_server((gateway, 0)) as server:
+        run_script(job, f"argosy node exec {NODE} -- bash -c ': >/dev/tcp/{gateway}/{server.getsockname()[1]}'")
 
 
 def test_the_api_is_served_at_the_control_plane_node(job: Job) -> None:

@@ -102,5 +102,5 @@ def test_quiet_hides_progress_but_not_notes(
     done = subprocess.CompletedProcess([], 0, b"3 nodes are Ready\nNote: this is Kubernetes 1.36.\n")
     with mock.patch("subprocess.run", return_value=done), mock.patch.object(kind_program, "_export_kubeconfig"):
         assert kind_program.main(["create", "cluster", "-q", "--name=absent"]) == 0
-    ignored = f"Note: {kind_program.NETWORK_VARIABLE} is ignored, because each cluster has its own network.\n"
+    ignored = f"Note: {kind_program.NETWORK_VARIABLE} is ignored, because clusters share the network kind.\n"
     assert tuple(capsys.readouterr()) == ("", ignored + "Note: this is Kubernetes 1.36.\n")

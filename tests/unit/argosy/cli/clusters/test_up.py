@@ -15,6 +15,7 @@ from typer.testing import CliRunner
 
 from argosy.base.errors import UserError
 from argosy.cli.app import build_app
+from argosy.cli.clusters import network_choice
 from argosy.cli.clusters import up as up_command
 from argosy.cli.startup import processes
 from argosy.deploy.lifecycle import cleanup, launch
@@ -279,6 +280,32 @@ def test_inconsistent_config_file_is_rejected(
 ) -> None:
     with pytest.raises(ValueError, match=complaint):
         up(configured(OWN + text))
+
+
+def test_only_clusters_like_kinds_share_a_network_unasked(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(up_command, "_ensure_storage_class", lambda *_: None)
+    monkeypatch.setattr(network_choice, "is_host_root", lambda: True)
+    assert (up("--like-kind").network, up("--network mesh").network) == ("kind", "mesh")
+    for flags in ("", "--like-kind --network none", "--like-kind --no-uplink"):
+        assert not up(flags).network
+    for flags in ("--network Mesh!", "--network mesh --segments 2"):
+        with pytest.raises(ValueError, match="--network"):
+            up(flags)
+
+
+def test_a_container_at_a_nodes_address_stops_the_start(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
+    network = {
+        "Driver": "bridge",
+        "Options": {"com.docker.network.bridge.name": "lo"},
+        "IPAM": {"Config": [{"Subnet": "172.18.0.0/16"}]},
+        "Containers": {"1": {"Name": "db", "IPv4Address": "172.18.67.1/16"}},
+    }
+    monkeypatch.setattr(network_choice, "is_host_root", lambda: True)
+    monkeypatch.setattr(network_choice.docker_network, "find_docker", lambda: "docker")
+    monkeypatch.setattr(network_choice.docker_network, "inspect_network", lambda *_: network)
+    monkeypatch.setattr(network_choice.lan_cidrs, "choose_lan_cidr", lambda _config: "10.77.0.0/16")
+    with pytest.raises(ValueError, match=r"the container db has the address 172\.18\.67\.1"):
+        up("--network mesh")
 
 
 def test_like_kind_is_one_node_and_the_class_standard(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,171 @@
+"""Test clusters on a shared network, beside a real Docker.
+
+Everything runs in private namespaces that stand for a machine, so Docker changes no firewall or network of this one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import json
+import os
+import shutil
+import subprocess
+import sysconfig
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from argosy.base.well_known import LOGS_ROOT, STATE_ROOT
+from argosy.deploy.linux.polling import wait_until
+
+pytestmark = [pytest.mark.soak, pytest.mark.skipif(not shutil.which("dockerd"), reason="needs Debian's docker.io")]
+
+FIRST, SECOND = (f"test-{os.getpid()}-{letter}" for letter in "ab")
+CGROUP = f"test-{os.getpid()}-docker"
+BOOT = f"""
+    mount -t tmpfs tmpfs /run
+    mkdir -p state logs /run/cgroup
+    mount --bind state {STATE_ROOT} && mount --bind logs {LOGS_ROOT}
+    mount --rbind /sys/fs/cgroup /run/cgroup && mount -t sysfs sysfs /sys && mount --rbind /run/cgroup /sys/fs/cgroup
+    ip link set lo up && ip link add eth0 up type bridge && ip address add 192.0.2.2/24 dev eth0
+    ip route add default via 192.0.2.1
+    echo '{{"deprecated-key-path": "/run/key.json"}}' >daemon.json
+    dockerd --data-root "$PWD/docker" --config-file daemon.json --host "$DOCKER_HOST" --cgroup-parent /{CGROUP} \
+        >docker.log 2>&1 &
+    argosy kind-shim bin --docker >/dev/null
+    echo ready
+    read -r _
+"""
+BUILD = """
+    mkdir -p base/bin app && cp "$(command -v busybox)" base/bin && ln -s busybox base/bin/sh
+    tar -C base -c . | docker import - base
+    printf '%s\\n' 'FROM base' 'RUN busybox mkdir /www && echo built >/www/index.html' \
+        'CMD ["busybox", "httpd", "-f", "-h", "/www"]' >app/Dockerfile
+    docker build -t web:1 app
+"""
+
+
+class Machine:
+    """Runs scripts in the namespaces, which last until `process` ends."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.environment = os.environ | {
+            "PATH": f"{directory}/bin:{sysconfig.get_path('scripts')}:{os.environ['PATH']}",
+            "KUBECONFIG": f"{directory}/kubeconfig",
+            "DOCKER_HOST": "unix:///run/test-docker.sock",
+            "DOCKER_CONFIG": f"{directory}/client",
+            "DOCKER_BUILDKIT": "0",
+        }
+        line = ["unshare", "--net", "--mount", "--pid", "--kill-child", "--mount-proc", "bash", "-ec", BOOT]
+        pipe = subprocess.PIPE
+        self.process = subprocess.Popen(line, cwd=directory, env=self.environment, stdin=pipe, stdout=pipe, text=True)
+
+    def attempt(self, script: str) -> subprocess.CompletedProcess[str]:
+        own = f"/proc/{self.process.pid}/ns"
+        inside = ["nsenter", f"--net={own}/net", f"--mount={own}/mnt", f"--pid={own}/pid_for_children"]
+        line = [*inside, "bash", "-ec", f"cd {self.directory}\n{script}"]
+        return subprocess.run(line, env=self.environment, input="", capture_output=True, text=True, check=False)
+
+    def run(self, script: str) -> str:
+        done = self.attempt(script)
+        assert done.returncode == 0, f"{script}\n{done.stdout}{done.stderr}"
+        return done.stdout.strip()
+
+    def eventually(self, script: str) -> str:
+        wait_until(lambda: self.attempt(script).returncode == 0, 60.0)
+        return self.run(script)
+
+
+def fetch_from_node(cluster: str, url: str) -> str:
+    return f"argosy node exec --name {cluster} {cluster}-control-plane -- curl -fsS -m 3 {url}"
+
+
+def fetch_from_pod(url: str) -> str:
+    return f"kubectl --context kind-{FIRST} exec web -- busybox timeout 5 busybox wget -qO- {url}"
+
+
+@pytest.fixture(scope="module")
+def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
+    """Yield a machine with two clusters, each of which serves an image that Docker built at port 8080 of its node."""
+    with contextlib.ExitStack() as stack:
+        for root in (STATE_ROOT, LOGS_ROOT):  # `argosy down` deletes an empty one, and with it the mounts on it.
+            os.makedirs(root, exist_ok=True)
+            stack.enter_context(tempfile.TemporaryDirectory(dir=root, prefix="."))
+        made = Machine(tmp_path_factory.mktemp("machine"))
+        stack.enter_context(made.process)
+        assert made.process.stdout.readline() == "ready\n"
+        try:
+            made.eventually("docker info")
+            made.run(BUILD)
+            for name in (FIRST, SECOND):
+                made.run(f"""
+                    kind create cluster --name {name} --wait 5m
+                    kind load docker-image --name {name} web:1
+                    until kubectl get serviceaccount default; do sleep 1; done
+                    kubectl run web --image web:1 --port 80 --overrides '{json.dumps(with_host_port())}' \
+                        --override-type strategic
+                    kubectl wait pod/web --for condition=Ready --timeout 2m
+                """)
+            yield made
+        finally:
+            made.attempt(f"for name in {FIRST} {SECOND}; do argosy down --name $name || true; done")
+            made.attempt("docker ps -aq | xargs -r docker rm -f")
+    for path in glob.glob(f"/sys/fs/cgroup/*/{CGROUP}") + glob.glob(f"/sys/fs/cgroup/{CGROUP}"):
+        with contextlib.suppress(OSError):
+            os.rmdir(path)
+
+
+def with_host_port() -> dict:
+    return {"spec": {"containers": [{"name": "web", "ports": [{"containerPort": 80, "hostPort": 8080}]}]}}
+
+
+def test_containers_and_nodes_reach_each_other(machine: Machine) -> None:
+    pool = json.loads(machine.run("$(type -ap docker | sed -n 2p) network inspect kind"))[0]["IPAM"]["Config"][0]
+    assert pool["IPRange"] == pool["Subnet"].replace("/16", "/18")
+    url = f"http://{FIRST}-control-plane:8080"
+    assert machine.run(f"docker run --rm --network kind base busybox timeout 20 busybox wget -qO- {url}") == "built"
+    # As with kind's local registry, this container's default route is on another network.
+    machine.run("docker run -d --name files web:1 && docker network connect kind files")
+    assert machine.run(fetch_from_node(SECOND, "http://files")) == "built"
+    assert machine.eventually(fetch_from_pod("http://files")) == "built"
+
+
+def test_clusters_reach_each_other_by_name_and_route_to_pods(machine: Machine) -> None:
+    url = f"http://{SECOND}-control-plane:8080"
+    assert machine.eventually(fetch_from_node(FIRST, url)) == machine.eventually(fetch_from_pod(url)) == "built"
+    pod, node = machine.run("kubectl get pod web -o jsonpath='{.status.podIP} {.status.hostIP}'").split()
+    assert machine.run(f"ip route add {pod} via {node} && curl -fsS -m 10 {pod} && ip route del {pod}") == "built"
+
+
+def test_a_partition_cuts_only_what_it_names(machine: Machine) -> None:
+    there, back = (
+        fetch_from_node(one, f"http://{other}-control-plane:8080")
+        for one, other in ((FIRST, SECOND), (SECOND, FIRST))
+    )
+    address = machine.run(
+        f"docker inspect -f '{{{{.NetworkSettings.Networks.kind.IPAddress}}}}' {FIRST}-control-plane"
+    )
+    from_host = f"curl -fsS -m 3 {address}:8080"
+    for target, is_host_cut in ((f"cluster/{SECOND}", False), (f"{FIRST}-control-plane", True)):
+        machine.run(f"argosy chaos partition --name {FIRST} {target}")
+        assert machine.attempt(there).returncode and machine.attempt(back).returncode
+        assert bool(machine.attempt(from_host).returncode) == is_host_cut
+        assert machine.run(fetch_from_node(SECOND, "http://files")) == "built"
+        machine.run(f"argosy chaos status --name {FIRST} && argosy chaos heal --name {FIRST}")
+        assert machine.eventually(there) == machine.eventually(from_host) == "built"
+
+
+def test_removal_spares_what_others_use(machine: Machine) -> None:
+    """This test must run last, because it removes the clusters and Docker's network."""
+    address = machine.run("kubectl get pod web -o jsonpath={.status.hostIP}")
+    machine.run(f"kind delete cluster --name {FIRST}")
+    assert machine.run(fetch_from_node(SECOND, "http://files")) == "built"
+    assert "10.77." not in machine.run("ip -4 address")
+    machine.run("docker rm -f files && docker network rm kind")
+    assert machine.eventually(f"ip link show argosy.kind >/dev/null && curl -fsS -m 3 {address}:8080") == "built"
+    machine.run(f"kind delete cluster --name {SECOND}")
+    assert "argosy" not in machine.run("ip link")
