@@ -5,7 +5,6 @@ from __future__ import annotations
 from argosy import versions
 from argosy.kinds import columns, warnings
 from argosy.kinds.core.service_validation import (
-    TRAFFIC_POLICIES,
     TYPES_WITH_CLUSTER_IP,
     is_externally_accessible,
     validate,
@@ -42,8 +41,6 @@ def default(obj: JsonObject) -> None:
         spec["externalTrafficPolicy"] = "Cluster"
     if kind in TYPES_WITH_CLUSTER_IP and spec.get("internalTrafficPolicy") is None:
         spec["internalTrafficPolicy"] = "Cluster"
-    elif kind == "ExternalName" and spec.get("internalTrafficPolicy") in TRAFFIC_POLICIES:
-        del spec["internalTrafficPolicy"]
     if kind == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is None:
         spec["allocateLoadBalancerNodePorts"] = True
     for port in spec.get("ports") or ():
@@ -54,6 +51,17 @@ def default(obj: JsonObject) -> None:
     for ingress in columns.get_list(obj, "status", "loadBalancer", "ingress"):
         if ingress.get("ip") and ingress.get("ipMode") is None:
             ingress["ipMode"] = "VIP"
+
+
+def without_hidden_fields(obj: JsonObject) -> JsonObject | None:
+    """Return an ExternalName Service without its stored internalTrafficPolicy, or None if there is nothing to hide.
+
+    The policy is still returned by /status, and applies again if a patch changes the type. Upstream: defaultOnRead.
+    """
+    spec = meta.spec(obj)
+    if obj.get("apiVersion") != "v1" or spec.get("type") != "ExternalName" or "internalTrafficPolicy" not in spec:
+        return None
+    return obj | {"spec": {key: value for key, value in spec.items() if key != "internalTrafficPolicy"}}
 
 
 def prepare_create(obj: JsonObject) -> None:

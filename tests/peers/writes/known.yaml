@@ -59,7 +59,6 @@
   - 'ServiceCIDR (\w+/status object \.metadata\.managedFields|\S+ object \.metadata\.managedFields\S+/\.f:status = "\(absent\)")'
   - 'object \.metadata\.managedFields\S+f:volumes.*f:image'
   - 'object \.metadata\.managedFields\S+f:projected\.f:sources = .* <- .*(clusterTrustBundle|podCertificate)'
-  - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
   - 'ServiceCIDR replace/ object \S+peers/Update/status = .* \| "\(absent\)" <- .*"conditions"'
 - documented: Some checks that were added later apply to every version
   consequence: stricter
@@ -76,11 +75,6 @@
   consequence: stricter
   patterns:
   - 'Service \S+ 422\|20[01] only Argosy rejects \S+ = .*not in the valid range'
-- documented: An ExternalName Service never has an `internalTrafficPolicy`
-  consequence: stores
-  upstream_bug: https://github.com/kubernetes/kubernetes/pull/104846
-  patterns:
-  - 'Service \w+/status object \.spec\.internalTrafficPolicy = "\(absent\)"'
 - documented: '`fieldRef` is parsed more strictly'
   consequence: stricter
   patterns:

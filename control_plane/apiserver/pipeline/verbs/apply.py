@@ -51,7 +51,7 @@ async def _apply(context: HandlerContext, request: ApiRequest) -> ObjectResult:
             text = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
             raise errors.conflict(served.group, served.plural, request.name, text) from None
     else:
-        return await build_object_result(served, entry)
+        return await build_object_result(served, entry, subresource=request.subresource)
     context.authorize_create(request)
     applied["metadata"].setdefault("name", request.name)
     new = await offload.run_offloaded(

@@ -74,9 +74,9 @@ async def entry_in_working_version(served: ServedResource, entry: CacheEntry) ->
 
     That is the storage version for built-in kinds, and the requested version for custom resources.
     """
-    return (
-        entry if served.custom_codec is None else await served.custom_codec.convert_entry(entry, served.api_version)
-    )
+    if served.custom_codec is None:
+        return entry.as_stored()
+    return await served.custom_codec.convert_entry(entry, served.api_version)
 
 
 class EncodedObject(NamedTuple):
@@ -124,7 +124,7 @@ def entry_after_write(served: ServedResource, key: str, revision: int, encoding:
         raw = codec.insert_resource_version(raw, revision)
         stored["metadata"]["resourceVersion"] = str(revision)
     if served.custom_codec is None:
-        return CacheEntry(key, revision, stored, raw)
+        return CacheEntry(key, revision, stored, raw).as_served()
     return served.custom_codec.build_entry(key, revision, stored, raw)
 
 
@@ -133,11 +133,15 @@ def not_found_error(served: ServedResource, name: str) -> errors.ApiError:
     return errors.not_found(served.group, served.plural, name)
 
 
-async def build_object_result(served: ServedResource, entry: CacheEntry, code: int = 200) -> ObjectResult:
+async def build_object_result(
+    served: ServedResource, entry: CacheEntry, code: int = 200, *, subresource: str = ""
+) -> ObjectResult:
     """Return the response for an entry in the requested version. Raises ApiError if conversion fails.
 
     Responses to writes are also converted from the stored object, so a lossy conversion is visible immediately.
     """
+    if subresource == "status":
+        entry = entry.as_stored()
     if served.is_storage_version:
         return ObjectResult(entry.obj, entry.raw, code)
     await preconvert_entries(served, (entry,))

@@ -182,9 +182,9 @@ async def delete_object(
                 raise
             entry = None
             continue
-        new = _mark_for_deletion(context, request, options, entry)
+        new = _mark_for_deletion(context, request, options, entry.as_stored())
         try:
-            if new is entry.obj:
+            if new is entry.as_stored().obj:
                 if not newest:
                     await require_unchanged(context, key, entry)
                 return entry, False

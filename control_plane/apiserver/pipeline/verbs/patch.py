@@ -42,7 +42,7 @@ async def patch(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     media = request.patch_type.value
     parsed = await offload.run_offloaded(request.size_bytes, lambda: parse_patch(media, request.body, compiled))
     entry = await guaranteed_update(context, request, lambda old: _patch(context, request, parsed, compiled, old))
-    return await build_object_result(served, entry)
+    return await build_object_result(served, entry, subresource=request.subresource)
 
 
 async def _patch(

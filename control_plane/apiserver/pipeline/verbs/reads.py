@@ -43,7 +43,7 @@ async def get_object(context: HandlerContext, request: ApiRequest) -> ObjectResu
     """Return one object. Raises ApiError 404 if it is missing, or 504 if the resourceVersion is too new."""
     await wait_until_fresh(context, request.options.resource_version)
     entry = context.get_cached(request)
-    return await build_object_result(request.resource, entry)
+    return await build_object_result(request.resource, entry, subresource=request.subresource)
 
 
 async def list_objects(context: HandlerContext, request: ApiRequest) -> ListResult:

@@ -95,7 +95,7 @@ async def _put(context: HandlerContext, request: ApiRequest) -> ObjectResult:
         stored["metadata"].pop("resourceVersion", None)
         context.authorize_create(request)
         return await create_object(context, request, stored)
-    return await build_object_result(served, entry)
+    return await build_object_result(served, entry, subresource=request.subresource)
 
 
 async def _read_object(context: HandlerContext, request: ApiRequest) -> JsonObject:

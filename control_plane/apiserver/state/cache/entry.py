@@ -11,6 +11,7 @@ import orjson
 from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.types.protobuf import encode_raw, unwrap_list_item, wrap_list_item
+from argosy.kinds.core import service
 from argosy.kinds.kind import ServedVersion
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -38,7 +39,16 @@ class CacheEntry:
         raw = codec.insert_resource_version(value, revision)
         obj = orjson.loads(raw)
         # Earlier releases did not store every unset field.
-        return CacheEntry(key, revision, obj, orjson.dumps(obj) if empty_values.complete(obj) else raw)
+        return CacheEntry(key, revision, obj, orjson.dumps(obj) if empty_values.complete(obj) else raw).as_served()
+
+    def as_served(self) -> CacheEntry:
+        """Return the entry that readers get for this stored object, which is nearly always the same one."""
+        served = service.without_hidden_fields(self.obj) if self.obj.get("kind") == "Service" else None
+        return self if served is None else _EntryWithHiddenFields(self, served)
+
+    def as_stored(self) -> CacheEntry:
+        """Return the entry with the fields that readers do not get. Updates start from it."""
+        return self
 
     def with_revision(self, revision: int) -> CacheEntry:
         """Return a copy with another resourceVersion, to serve as the final state of a deleted object."""
@@ -82,3 +92,17 @@ class CacheEntry:
             obj = self.in_version(version, api_version)[0]
             found = self._messages[api_version] = wrap_list_item(encode_raw(obj, api_version, obj["kind"]))
         return found
+
+
+class _EntryWithHiddenFields(CacheEntry):
+    """An entry that serves less than is stored, as after the `Decorator` of upstream's `registry.Store`."""
+
+    __slots__ = ("_stored",)
+
+    def __init__(self, stored: CacheEntry, served: JsonObject) -> None:
+        super().__init__(stored.key, stored.revision, served, orjson.dumps(served))
+        self._stored = stored
+
+    def as_stored(self) -> CacheEntry:
+        """Return the entry with the hidden fields."""
+        return self._stored

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 
 import pytest
 
@@ -278,6 +279,19 @@ async def test_external_name_service_has_no_internal_traffic_policy(api) -> None
     await services.create(service("b"))
     changed = await services.patch("b", {"spec": EXTERNAL_NAME_SPEC}, namespace="default")
     assert "internalTrafficPolicy" not in made["spec"] | changed["spec"]
+
+
+@scene("with_api")
+async def test_external_name_service_hides_a_stored_internal_traffic_policy(api) -> None:
+    services = services_client(api)
+    await services.create(service(internalTrafficPolicy="Local"))
+    patch = partial(services.patch, "s", namespace="default")
+    changed = await patch({"spec": EXTERNAL_NAME_SPEC})
+    assert await services.get("s", namespace="default") == changed == await patch({})
+    assert "internalTrafficPolicy" not in changed["spec"]
+    assert (await patch({}, subresource="status"))["spec"]["internalTrafficPolicy"] == "Local"
+    restored = await patch({"spec": {"type": "ClusterIP", "externalName": None}})
+    assert restored["spec"]["internalTrafficPolicy"] == "Local"
 
 
 @pytest.mark.parametrize(("number", "why"), [(80, "is not in the valid range"), (30001, "is already allocated")])
