@@ -16,12 +16,14 @@ from argosy.objects.errors import not_found
 from tests.root import ROOT
 
 ERROR_CLASS_PATTERN = re.compile(r"^class ([A-Z]\w*)\((?:\w+, )*\w*(?:Error|Exception)\):", re.MULTILINE)
+NOT_RAISED_BY_COMMANDS = {"ChaosTestFailed", "Rejected"}
+"""The first fails a pytest test, and the second is a workload's result."""
 
 
 def iter_deploy_errors() -> Iterator[Exception]:
     """Yield an instance of each public error class in `deploy/`, except the standalone GitHub Action's."""
     for path in sorted(set((ROOT / "deploy").rglob("*.py")) - {ROOT / "deploy/action/steps.py"}):
-        for name in ERROR_CLASS_PATTERN.findall(path.read_text(encoding="utf-8")):
+        for name in sorted({*ERROR_CLASS_PATTERN.findall(path.read_text(encoding="utf-8"))} - NOT_RAISED_BY_COMMANDS):
             module = ".".join(path.relative_to(ROOT).with_suffix("").parts)
             error_class = getattr(importlib.import_module(f"argosy.{module}"), name)
             yield error_class("what is wrong", *["how to fix it"] * (error_class is RootlessError))
