@@ -41,7 +41,7 @@ def argosy(case: Obj, _folder: Path) -> Obj | None:
         assert error.code in (400, 422, 500)  # 500 for a strategic patch that does not apply, as upstream
         return None
     assert live == before
-    assert compiled.check(result).errors == []
+    assert compiled.check(copy(result)).errors == []  # The check also adds the fields that Go always writes.
     return result
 
 
