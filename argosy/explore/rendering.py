@@ -7,12 +7,13 @@ import shlex
 import shutil
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 from argosy import versions
-from argosy.config_file.documents import parse_documents
+from argosy.config_file.documents import parse_documents, read_text
 from argosy.deploy.lifecycle import manifests
 from argosy.deploy.lifecycle.manifests import Manifest
 from argosy.explore.settings import SetupError
@@ -44,6 +45,22 @@ def render(path: Path, helm_flags: Sequence[str] = (), cwd: Path | None = None) 
     flags = ["--include-crds", "--namespace=default", f"--kube-version={versions.current().version}.0", *helm_flags]
     rendered = read_output(["helm", "template", RELEASE, str(path.absolute()), *flags], path, cwd)
     return [item for item in rendered if "install" in meta.annotations(item.obj).get("helm.sh/hook", "install")]
+
+
+def read_file(file: Path, generated: Counter[str] | None = None) -> list[Manifest]:
+    """Return a file's objects, with fixed names instead of `generateName`. Raises UserError or OSError.
+
+    `generated` counts the uses of each prefix, so that objects in several files get different names.
+    """
+    generated = Counter() if generated is None else generated
+    documents = parse_documents(str(file), read_text(str(file)))
+    for document in documents:
+        metadata = document.data.get("metadata") if isinstance(document.data, dict) else None
+        if isinstance(metadata, dict) and metadata.get("generateName") and not metadata.get("name"):
+            prefix = str(metadata.pop("generateName"))
+            generated[prefix] += 1
+            metadata["name"] = f"{prefix}sample{generated[prefix] if generated[prefix] > 1 else ''}"
+    return [item for document in documents for item in manifests.extract_objects(document)]
 
 
 def read_output(command: Sequence[str], source: Path, cwd: Path | None = None) -> list[Manifest]:

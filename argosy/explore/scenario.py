@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -121,12 +122,13 @@ def read_actions(path: str, flag: str) -> list[Action]:
     if root.name in (*manifests.KUSTOMIZATION_FILES, rendering.CHART_FILE):
         root = root.parent
     if not root.is_dir() or _is_rendered(root):
-        return [_read_file(root, root.name, can_delete=False)]
+        return [_read_file(root, root.name, Counter(), can_delete=False)]
     suffixes = (*manifests.MANIFEST_SUFFIXES, *_SCRIPT_SUFFIXES)
     names = {_find_step(root, name) for name in _list_files(root) if name.lower().endswith(suffixes)}
     if not names:
         raise SetupError(f"{flag} {path} has no files that end in {', '.join(suffixes)}")
-    actions = [_read_file(root / name, name, can_delete=True) for name in sorted(names, key=_natural_key)]
+    generated: Counter[str] = Counter()
+    actions = [_read_file(root / name, name, generated, can_delete=True) for name in sorted(names, key=_natural_key)]
     return [action for action in actions if action.objects or action.command]
 
 
@@ -135,7 +137,7 @@ def _natural_key(name: str) -> list[str]:
     return [part.zfill(20) if part.isdecimal() else part for part in re.split(r"(\d+)", name)]
 
 
-def _read_file(file: Path, name: str, *, can_delete: bool) -> Action:
+def _read_file(file: Path, name: str, generated: Counter[str], *, can_delete: bool) -> Action:
     if not file.is_dir() and file.suffix.lower() not in manifests.MANIFEST_SUFFIXES:
         return Action("run", name, command=_script_command(file))
     if file.stem.lower() == "assert" or kuttl.is_test_file(file):
@@ -143,8 +145,13 @@ def _read_file(file: Path, name: str, *, can_delete: bool) -> Action:
             f"{file} is part of a test, and its assertions cannot be applied; "
             "pass a kuttl or Chainsaw test's directory as --scenario"
         )
-    objects = [(manifest.where, manifest.obj) for manifest in rendering.render(file)]
-    return Action("delete" if can_delete and _DELETE.search(name) else "apply", name, objects)
+    is_deletion = can_delete and bool(_DELETE.search(name))
+    if file.is_file() and b"generateName" in file.read_bytes().replace(b"\0", b""):  # UTF-16 has zero bytes.
+        found = rendering.read_file(file, None if is_deletion else generated)
+        found.sort(key=lambda item: item.obj["kind"] not in manifests.KINDS_APPLIED_FIRST)
+    else:
+        found = rendering.render(file)
+    return Action("delete" if is_deletion else "apply", name, [(item.where, item.obj) for item in found])
 
 
 def _script_command(file: Path) -> list[str]:

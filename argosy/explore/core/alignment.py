@@ -79,7 +79,8 @@ def _blame(rows: Sequence[Row], baseline: Baseline, trace: Trace, failure: Failu
     """Mark the write that explains the most important difference, or else the last one that was rejected."""
     writes = [row for row in rows if row.call.verb not in READS]
     targets = [baseline.names.of(row.call.target, trace if row.actual else baseline.traces[0]) for row in writes]
-    for difference in sorted(failure.differences, key=rank_difference):
+    harmful = (item for item in failure.differences if item not in failure.repairs)
+    for difference in sorted(harmful, key=rank_difference):
         wanted = difference.target
         collection = Ref(wanted.kind, wanted.resource, wanted.namespace, "")
         own = [row for row, target in zip(writes, targets, strict=True) if target in (wanted, collection)]

@@ -17,6 +17,7 @@ from argosy.explore.core.names import StableNames
 from argosy.explore.core.points import Point
 from argosy.explore.core.states import FOREIGN_KEY, Objects, State, Values, normalize
 from argosy.explore.core.trace import READS, Effect, EffectKind, Ref, Step, Trace
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 Field = tuple[Ref, str]
@@ -93,6 +94,20 @@ class Baseline:
         `stable` refers to the object with the random parts of its name replaced by `*`.
         """
         return all(stable in state for state in self._states.get(index, self._states[-1]))
+
+    def list_abandoned_children(self, index: int) -> list[Ref]:
+        """Return the operator's objects that the scenario has deleted, and that stay gone while their owner lives."""
+        trace = self.traces[0]
+        created = {effect.target for effect in trace.effects if effect.action == "created"}
+        alive = {meta.uid(obj) for _, obj in self.steps[index].objects if not meta.is_deleting(obj)}
+        found = []
+        for edit in trace.edits:
+            if edit.verb == "delete" and edit.target in created and 0 < edit.step <= index % len(self.steps):
+                owners = meta.owner_references(dict(self.steps[edit.step - 1].objects).get(edit.target, {}))
+                stable = self.names.of(edit.target, trace)
+                if any(owner.get("uid") in alive for owner in owners) and not self.exists_after(index, stable):
+                    found.append(stable)
+        return found
 
     def compare(self, index: int, objects: Sequence[tuple[Ref, JsonObject]], trace: Trace) -> list[Difference]:
         """Return how a run's objects differ from those that the fault-free runs had after scenario step `index`."""

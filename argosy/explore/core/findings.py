@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from typing import Final, Literal
 
 from msgspec import Struct, field
@@ -20,7 +21,8 @@ EFFECTS: Final = ("created", "deleted", "replaced", "rolled out")
 _PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
 """Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
 _HANDLED: Final = "/last-handled-configuration"
-_KOPF_BACKOFF: Final = "by default it retries after 60 s, so --patience must exceed that"
+MAX_UNFOLDED: Final = 3
+"""How many fields of a missing or extra subtree are listed singly."""
 Symptoms = frozenset[tuple[str, ...]]
 
 
@@ -72,20 +74,39 @@ class Failure(Struct):
     """Further lines for the report, such as the API server's error messages."""
     cause: tuple[str, ...] = ()
     """What identifies a `problem`. It has no values that vary between runs."""
+    abandoned: list[Ref] = []
+    """The children that the scenario deletes and the clean runs do not restore. If a run does, it is right."""
+
+    @property
+    def awaits_kopf(self) -> bool:
+        """Whether kopf has yet to retry a handler."""
+        return any(_PROGRESS.match(item.path) and not item.path.endswith(_HANDLED) for item in self.differences)
+
+    @property
+    def repairs(self) -> list[Difference]:
+        """The differences in which the run has restored an abandoned child."""
+        found = (item for item in self.differences if item.aspect in ("count", "created"))
+        return [
+            item for item in found if item.target in self.abandoned and int(item.actual) == int(item.expected) + 1
+        ]
 
     def summarize(self) -> str:
         """Return the failure's most important symptom as a clause for the report."""
-        return self.detail or self.wording.replace(
-            "{}", self.list_differences()[0].removesuffix(f"; {_KOPF_BACKOFF}")
-        )
+        return self.detail or self.wording.replace("{}", self.list_differences()[0])
 
     def list_differences(self) -> list[str]:
         """Return each difference from the fault-free runs as a clause for the report, most important first."""
         telling = [item for item in self.differences if not _PROGRESS.match(item.path)]
         handled = [item for item in self.differences if item.path.endswith(_HANDLED) and item.actual != "unset"]
         unfinished = sorted({item.target for item in self.differences if item not in telling + handled})
-        lines = [str(item) for item in sorted(telling if telling or unfinished else handled, key=rank_difference)]
-        return lines + [f"kopf has not finished its handlers for {ref}; {_KOPF_BACKOFF}" for ref in unfinished]
+        repairs = self.repairs
+        shown = [item for item in (telling if telling or unfinished else handled) if item not in repairs]
+        lines = _fold(sorted(shown, key=rank_difference))
+        lines += [
+            f"the deleted {ref} is restored, which the operator fails to do without a fault"
+            for ref in sorted({item.target for item in repairs})
+        ]
+        return lines + [f"kopf has not finished its handlers for {ref}" for ref in unfinished]
 
     @property
     def symptoms(self) -> Symptoms:
@@ -148,6 +169,25 @@ def subtract(failure: Failure, clean: Sequence[Failure]) -> Failure | None:
     usual = {(item.aspect, item.target, item.path) for other in clean for item in other.differences}
     left = [item for item in failure.differences if (item.aspect, item.target, item.path) not in usual]
     return replace(failure, differences=left) if left else None
+
+
+def _fold(differences: Sequence[Difference]) -> list[str]:
+    """Describe the differences, with one line for the many fields that are missing or extra under one path."""
+    groups: dict[object, list[Difference]] = {}
+    for item in differences:
+        is_one_sided = item.aspect == "field" and "unset" in (item.expected, item.actual)
+        key = (item.target, item.actual == "unset", *item.path.split(".")[:2]) if is_one_sided else item
+        groups.setdefault(key, []).append(item)
+    lines: list[str] = []
+    for first, *others in groups.values():
+        if len(others) < MAX_UNFOLDED:
+            lines += map(str, (first, *others))
+            continue
+        levels = zip(*(item.path.split(".") for item in (first, *others)), strict=False)
+        shared = ".".join(names[0] for names in takewhile(lambda names: len(set(names)) == 1, levels))
+        state = "missing" if first.actual == "unset" else "extra"
+        lines.append(f"{first}, and {len(others)} more fields under {shared} are {state}")
+    return lines
 
 
 def _symptom(item: Difference) -> tuple[str, ...]:

@@ -27,6 +27,7 @@ from argosy.explore.core.timeline import describe_call
 from argosy.objects.types import JsonObject
 
 MAX_SHOWN: Final = 12
+KOPF_BACKOFF_S: Final = 60
 _UNPRINTABLE: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Matches terminal escapes and the characters that XML forbids, which an operator's output may contain."""
 ReplayCommand = Callable[[Point], str]
@@ -82,6 +83,8 @@ class Report:
             found.append(
                 f"This is probably a race that needs no fault: it also happened in {runs} before any had fired."
             )
+        if finding.failure.awaits_kopf and self.patience_s <= KOPF_BACKOFF_S:
+            found.append(f"By default kopf retries after {KOPF_BACKOFF_S} s, so --patience must exceed that.")
         if finding.is_outdated:
             found.append("The expected results have changed since this was found, and it was not tested again.")
         return found

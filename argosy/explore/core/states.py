@@ -46,6 +46,7 @@ _VARYING: Final = (
     (re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d([.,]\d+)?(Z|[+-]\d\d:?\d\d)?"), "<time>"),
     (re.compile(r"(?<![\w.])(1[7-9]|2[01])\d{8}(\d{3}){0,3}(\.\d+)?(?![\w.])"), "<time>"),
     (re.compile(r"\b(10\.(96|244)|127\.77)\.\d+\.\d+\b"), "<address>"),
+    (re.compile(r"\b[a-z-]+://[0-9a-f]{16,64}\b"), "<container>"),
     (re.compile(r"\bhollow-\d+\b"), "<node>"),
     (re.compile(r"\bkube-api-access-\w{5}\b"), "kube-api-access-*"),
 )

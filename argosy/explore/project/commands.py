@@ -79,6 +79,8 @@ def _read_dockerfile(repository: Repository) -> dict[str, list[str]]:
     """Return the ENTRYPOINT and CMD of the last stage of the operator's Dockerfile."""
     files = repository.find_named("Dockerfile", "Containerfile")
     files.sort(key=lambda path: (len(path.parts) > 1, not re.search("operator|controller|build", str(path))))
+    variants = repository.find_named("*.[Dd]ockerfile", "Dockerfile[.-]*")
+    files += sorted(variants, key=lambda path: not re.search("operator|controller|manager", path.name))
     found: dict[str, list[str]] = {}
     for name, text in _INSTRUCTION.findall(repository.read_text(files[0]).replace("\\\n", " ") if files else ""):
         if name.upper() == "FROM":

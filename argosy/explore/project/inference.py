@@ -97,12 +97,17 @@ def _infer_process(project: Project, repository: Repository) -> None:
     if config.operator.startswith(("python", "kopf")):
         # An image has the project's package installed.
         roots = [settings.directory, f"{settings.directory}/src", os.environ.get("PYTHONPATH", "")]
+        # A subproject's directory would hide the package of the same name in it.
+        nested = [path.parent for path in sorted(project.root.absolute().glob("*/*/__init__.py"))]
+        roots[:0] = [str(path.parent) for path in nested if _is_subproject(path.parent, path.name)]
         packages = [root for root in roots if root and not _hides_standard_module(Path(root))]
         settings.environment.setdefault("PYTHONPATH", os.pathsep.join(packages))
     if project.list_installed(*installation.PEERINGS):
         # With a new identity after each crash, kopf would pause for a minute in favor of its dead peer.
         settings.environment.setdefault("POD_ID", "operator")
     is_other_program = invocation.program[:1] == ["kopf"] and "kopf" not in config.operator
+    if config.operator.startswith("kopf") and invocation.program[:1] != ["kopf"]:
+        is_other_program = any(not word.startswith("-") for word in invocation.arguments[:1])
     inferred = [] if is_other_program else invocation.arguments
     settings.arguments = inferred if config.arguments is None else config.arguments
     settings.service_account = config.service_account or ""
@@ -207,6 +212,11 @@ def _order_setup(settings: Settings) -> None:
     bare = [scenario.build_namespace(name) for name in namespaces]
     for action in settings.setup[1:]:
         action.objects = [each for each in action.objects if each[1] not in bare]
+
+
+def _is_subproject(directory: Path, package: str) -> bool:
+    has_packaging = any((directory / name).is_file() for name in ("setup.py", "pyproject.toml"))
+    return directory.name == package and has_packaging
 
 
 def _hides_standard_module(directory: Path) -> bool:

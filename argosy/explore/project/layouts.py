@@ -66,10 +66,13 @@ def find_sources(repository: Repository, helm_flags: Sequence[str], notes: list[
         except UserError as error:
             problems.append(describe_error(error))
             continue
-        if find_workload([item.obj for item in candidate.objects]):
+        if not find_workload([item.obj for item in candidate.objects]):
+            found = found if found.objects else candidate
+        elif any(item.obj["kind"] in _BINDINGS for item in candidate.objects):
             found = candidate
             break
-        found = found if found.objects else candidate
+        elif not find_workload([item.obj for item in found.objects]):
+            found = candidate  # A base may leave RBAC to an overlay, so the search goes on.
     if problems and not find_workload([item.obj for item in found.objects]):
         raise SetupError(problems[0])
     notes += [f"Other manifests are used, because Argosy {problem}" for problem in problems[:1]]

@@ -2,8 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Any, Final
+
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+
+_KEPT: Final = (
+    *("type", "description", "format", "required", "enum", "pattern", "nullable", "multipleOf"),
+    *("minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum"),
+    *("minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties"),
+)
+"""The keywords that a structural schema allows anywhere."""
 
 
 def upgrade(obj: JsonObject) -> bool:
@@ -29,4 +38,26 @@ def _upgrade_crd(spec: JsonObject) -> None:
         version.setdefault("subresources", subresources)
         version.setdefault("schema", shared_schema)
         if not is_structural:  # v1 would reject the schema, or prune the fields that it omits.
-            version["schema"] = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+            root = _make_structural({**((version["schema"] or {}).get("openAPIV3Schema") or {}), "type": "object"})
+            for name in ("apiVersion", "kind", "metadata"):
+                root.get("properties", {}).pop(name, None)
+            root.pop("additionalProperties", None)
+            root.pop("nullable", None)
+            version["schema"] = {"openAPIV3Schema": root}
+
+
+def _make_structural(schema: Any) -> JsonObject:
+    """Return a schema that v1 accepts and that prunes nothing, with the constraints that such a schema can have."""
+    schema = schema if isinstance(schema, dict) else {}
+    kept = {name: schema[name] for name in _KEPT if schema.get(name) is not None}
+    if "type" not in kept and schema.keys() & {"properties", "items"}:
+        kept["type"] = "object" if "properties" in schema else "array"
+    if kept.get("type") == "array":
+        kept["items"] = _make_structural(schema.get("items"))
+    elif kept.get("type") == "object" and schema.get("properties"):
+        kept["properties"] = {name: _make_structural(inner) for name, inner in schema["properties"].items()}
+    elif kept.get("type") == "object" and isinstance(schema.get("additionalProperties"), dict):
+        kept["additionalProperties"] = _make_structural(schema["additionalProperties"])
+    if kept.get("type", "object") == "object":
+        kept["x-kubernetes-preserve-unknown-fields"] = True
+    return kept

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.config_file.documents import MAX_FILE_BYTES, parse_documents, read_text
+from argosy.config_file.documents import MAX_FILE_BYTES
 from argosy.deploy.lifecycle import manifests
 from argosy.deploy.lifecycle.manifests import Manifest
-from argosy.explore.rendering import CHART_FILE
+from argosy.explore.rendering import CHART_FILE, read_file
 from argosy.explore.settings import SetupError
 
 MAX_FILES: Final = 200_000
@@ -72,16 +72,6 @@ class Repository:
             return [] if _TEMPLATED.search(self.read_text(path)) else read_file(self.root / path)
         except (UserError, OSError):
             return []
-
-
-def read_file(file: Path) -> list[Manifest]:
-    """Return a file's objects, with a fixed name instead of `generateName`. Raises UserError or OSError."""
-    documents = parse_documents(str(file), read_text(str(file)))
-    for document in documents:
-        metadata = document.data.get("metadata") if isinstance(document.data, dict) else None
-        if isinstance(metadata, dict) and "generateName" in metadata:
-            metadata.setdefault("name", f"{metadata.pop('generateName')}sample")
-    return [item for document in documents for item in manifests.extract_objects(document)]
 
 
 def is_auxiliary(path: Path) -> bool:

@@ -13,7 +13,7 @@ from argosy.control_plane.apiserver.types.schema.structural.structure import par
 from argosy.explore import rendering
 from argosy.explore.core.checks.spec_changes import Change, list_changes
 from argosy.explore.project.installation import PEERINGS, find_crd, find_scope, place
-from argosy.explore.project.repository import Repository, read_file
+from argosy.explore.project.repository import Repository
 from argosy.explore.settings import NODES, Action, SetupError
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -31,13 +31,13 @@ _PATCHED: Final = re.compile(r"^(patches|namespace|name(Pre|Suf)fix|\w+Generator
 
 
 def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str]:
-    """Return the simplest sample of each kind from the most likely directory, with the files that they refer to."""
+    """Return the simplest sample of each kind from the most likely place, with the files that they refer to."""
     kinds = {meta.spec(crd).get("names", {}).get("kind") for crd in crds} - set(PEERINGS)
     paths = [path for path in repository.find_mentions(kinds) if not _NOT_A_SAMPLE.search(path.name)]
     chosen: list[Path] = []
     objects: list[JsonObject] = []
     for path in sorted(paths, key=lambda path: _rank(repository, path, crds)):
-        if (chosen and path.parent != chosen[0].parent) or len(chosen) == MAX_SAMPLE_FILES:
+        if (chosen and not _are_related(path, chosen[0])) or len(chosen) == MAX_SAMPLE_FILES:
             continue
         if "openAPIV3Schema" in repository.read_text(path):
             continue
@@ -49,9 +49,20 @@ def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str
             objects += own
     if not chosen or not _EXAMPLES.search(str(chosen[0].parent)):
         return list(map(str, chosen))
-    if _PATCHED.search(repository.read_text(chosen[0].parent / "kustomization.yaml")):
-        return [str(chosen[0].parent)]
-    return list(map(str, [*_find_referenced(repository, chosen[0].parent, objects), *chosen]))
+    found: list[Path] = []
+    for directory in dict.fromkeys(path.parent for path in chosen):
+        if _PATCHED.search(repository.read_text(directory / "kustomization.yaml")):
+            found.append(directory)
+        else:
+            found += _find_referenced(repository, directory, objects)
+            found += [path for path in chosen if path.parent == directory]
+    return list(map(str, found))
+
+
+def _are_related(path: Path, first: Path) -> bool:
+    """Return whether a file is beside the first sample, or elsewhere in the same directory of examples."""
+    root = next((parent for parent in reversed(first.parents) if _EXAMPLES.search(parent.name)), None)
+    return path.parent == first.parent or (root is not None and path.is_relative_to(root))
 
 
 def _rank(repository: Repository, path: Path, crds: Sequence[JsonObject]) -> tuple[int, ...]:
@@ -110,7 +121,7 @@ def build_scenario(
     paths: Sequence[Path], crds: Sequence[JsonObject], namespace: str, notes: list[str]
 ) -> tuple[list[Action], list[Action]]:
     """Return (the setup, the steps) that exercise the samples in `paths`. Raises UserError or OSError."""
-    items = [item for path in paths for item in (rendering.render if path.is_dir() else read_file)(path)]
+    items = [item for path in paths for item in (rendering.render if path.is_dir() else rendering.read_file)(path)]
     if unknown := sorted({item.obj["kind"] for item in items if not find_scope(item.obj, crds)}):
         notes.append(f"Samples are left out, because these kinds have no CRD: {', '.join(unknown)}.")
     items = [item for item in items if find_scope(item.obj, crds)]

@@ -102,7 +102,10 @@ class Program:
         if self._process is not None:
             self._read_output()
         lines = [*(text for _, text in self.lines), self._partial_line.decode(errors="replace")]
-        text = redact_text("\n".join([line for line in lines if line.strip()][-SHOWN_LINES:]))
+        lines = [line for line in lines if line.strip()]
+        # Go prints the reason for a panic before the stack trace.
+        reasons = [line for line in lines[:-SHOWN_LINES] if line.startswith(("panic: ", "fatal error: "))]
+        text = redact_text("\n".join([*reasons[-1:], *lines[-SHOWN_LINES:]]))
         return [line[:SHOWN_LINE_CHARS] for line in text.splitlines()]
 
     def is_busy(self) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks.clean_run import describe_repeated_errors
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import THROTTLED_REQUESTS
 from argosy.explore.core.trace import Ref
@@ -125,12 +126,12 @@ class Settling:
                 return
             # Waiting cannot undo a creation or a deletion.
             if extra and activity.unchanged_s >= RECOVERY_QUIET_S:
-                raise RunFailed(failure)
+                raise self._explain(failure, baseline, index)
             if len(differences) < fewest:  # The operator is recovering, and its next retry may take as long again.
                 deadline_s = activity.elapsed_s + self._patience_s
             fewest = min(fewest, len(differences)) if fewest else len(differences)
             if differences and activity.elapsed_s > deadline_s:
-                raise RunFailed(failure)
+                raise self._explain(failure, baseline, index)
             if activity.unchanged_s > IDLE_AFTER_S:
                 self._report_idle(failure if differences else None)
 
@@ -185,6 +186,15 @@ class Settling:
             differences = baseline.compare(index, objects.snapshot(), self._world.trace)
             self._compared = _Comparison(objects.version, index, differences)
         return self._compared.differences
+
+    def _explain(self, failure: Failure, baseline: Baseline, index: int) -> RunFailed:
+        """Add to a failure what points to its cause: the requests that keep failing, and the operator's log."""
+        failure.abandoned = baseline.list_abandoned_children(index)
+        calls = (call for call in self._world.trace.calls if call.step == failure.step)
+        failure.evidence = describe_repeated_errors(calls)
+        fired_s = self._injection.fired_s
+        failure.output = self._world.list_logged_errors(since_s=fired_s)[-2:] if fired_s else []
+        return RunFailed(failure)
 
     def _fail(self, detail: str, differences: list[Difference] | None = None) -> RunFailed:
         output = [line for program in self._world.operators for line in program.last_lines()]

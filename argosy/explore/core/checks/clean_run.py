@@ -86,6 +86,21 @@ def describe_rejection(call: Call) -> str:
     return f"{request} is rejected with {call.code}: {call.message}"
 
 
+def describe_repeated_errors(calls: Iterable[Call]) -> list[str]:
+    """Return a sentence for each write that has failed in the same way several times, and has not succeeded since."""
+    failed: dict[tuple[str, Ref], list[int]] = {}
+    for call in calls:
+        if call.code < 400:
+            failed.pop((call.verb, call.target), None)
+        elif call.verb not in READS and (call.verb, call.code) != ("delete", 404):
+            failed.setdefault((call.verb, call.target), []).append(call.code)
+    return [
+        f"The operator's request to {verb} {ref} gets a {codes[-1]} {count} times."
+        for (verb, ref), codes in failed.items()
+        if (count := codes.count(codes[-1])) > 1
+    ][:MAX_LISTED]
+
+
 def find_rejections(trace: Trace, calls: Iterable[Call], objects: Snapshot) -> Iterator[Problem]:
     """Yield a problem for each time that a request was refused for good."""
     is_reported = any(health.is_custom(ref) and any(health.find_errors(obj)) for ref, obj in objects.items())

@@ -177,3 +177,51 @@ def test_a_project_does_not_hide_a_standard_module(root: Path, name: str, monkey
     (root / name).touch()
     found = inference.infer(root, Configuration()).settings.environment["PYTHONPATH"].split(":")
     assert found == ([] if name.endswith(".py") else [str(root)]) + [f"{root}/src", "/own"]
+
+
+def test_an_old_crd_keeps_its_constraints_and_unknown_fields(root: Path) -> None:
+    schema = "{properties: {spec: {required: [replicas], properties: {replicas: {minimum: 1}, tags: {type: array}}}}}"
+    (root / "deploy/crds/app.yaml").write_text(
+        CRD.replace("names:", f"validation: {{openAPIV3Schema: {schema}}}, names:")
+    )
+    project = inference.infer(root, Configuration())
+    (crd,) = project.list_installed("CustomResourceDefinition")
+    spec = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+    assert (spec["type"], spec["required"], spec["properties"]["replicas"]["minimum"]) == ("object", ["replicas"], 1)
+    assert "items" in spec["properties"]["tags"]
+    assert project.settings.actions[0].objects[0][1]["spec"]["login"] == "admin"
+
+
+def write(root: Path, files: dict[str, str]) -> None:
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+
+
+def define(kind: str) -> str:
+    return CRD.replace("App", kind).replace("apps", f"{kind.lower()}s")
+
+
+def test_each_kind_may_have_its_own_directory_of_examples(root: Path) -> None:
+    write(root, {"deploy/crds/db.yaml": define("Db"), "examples/db/db.yaml": APP.replace("App", "Db")})
+    assert "examples/db/db.yaml" in inference.infer(root, Configuration()).config.samples
+
+
+def test_a_dockerfile_may_be_named_after_its_image(root: Path) -> None:
+    (root / "Dockerfile").rename(root / "operator.Dockerfile")
+    write(root, {"hook.Dockerfile": "CMD hook", "common/setup.py": "", "common/common/__init__.py": ""})
+    settings = inference.infer(root, Configuration()).settings
+    assert settings.operator == "kopf run src/handlers.py"
+    assert settings.environment["PYTHONPATH"].startswith(f"{root}/common:")
+
+
+def test_kopf_does_not_get_another_program_as_an_argument(root: Path) -> None:
+    write(root, {"deploy/operator.yaml": DEPLOYMENT.replace("name: main,", "name: main, args: [mysqlsh, --pym],")})
+    write(root, {"src/handlers.py": "@kopf.on.create('apps')"})
+    assert inference.infer(root, Configuration()).settings.arguments == []
+
+
+def test_manifests_with_rbac_are_preferred(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    candidates = [["deploy/operator.yaml"], ["deploy/operator.yaml", "deploy/rbac.yaml"]]
+    monkeypatch.setattr("argosy.explore.project.layouts._list_candidates", lambda _: candidates)
+    assert "deploy/rbac.yaml" in inference.infer(root, Configuration()).config.manifests

@@ -63,3 +63,11 @@ def test_a_script_runs_with_its_interpreter_without_being_executable(tmp_path: P
 def test_an_unusable_scenario_is_rejected_with_the_reason(tmp_path: Path, files: dict, message: str) -> None:
     with pytest.raises(UserError, match=message):
         read_scenario(write(tmp_path, files))
+
+
+def test_objects_with_generate_name_get_different_fixed_names(tmp_path: Path) -> None:
+    for name in ("1.yaml", "2.yaml", "3-delete.yaml"):
+        (tmp_path / name).write_text("apiVersion: v1\nkind: ConfigMap\nmetadata: {generateName: run-}")
+    _, actions = read_scenario(str(tmp_path))
+    names = [action.objects[0][1]["metadata"]["name"] for action in actions]
+    assert names == ["run-sample", "run-sample2", "run-sample"]

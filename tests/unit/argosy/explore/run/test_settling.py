@@ -31,6 +31,8 @@ class PeriodicActivity:
 def wait_for_state(activity: PeriodicActivity, *wrong: str, fired_s: float = 1) -> None:
     """Wait with little patience, while the objects are right but one watch has not been reopened."""
     world = mock.Mock(activity=activity, operators=[])
+    world.trace.calls = []
+    world.list_logged_errors.return_value = []
     world.tracer.watches = Counter()
     world.objects.count_unfinished.return_value = 0
     baseline = mock.Mock(steps=[mock.Mock(unfinished=0, watches={"pods"})], is_polling=False)
