@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from argosy.base.verdict import Doubt
 from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks import logs
 from argosy.explore.core.checks.clean_run import describe_work, find_clean_doubts, list_rejections, plan_clean_points
 from argosy.explore.core.checks.kopf_handlers import find_abandoned_handlers
 from argosy.explore.core.checks.planning import plan_checks
@@ -52,7 +53,8 @@ class Learning:
         """
         first = await self._run_first()
         is_refused = any(call.step > 0 for call in list_rejections(first.calls))
-        if not is_refused and not any(call.is_change for call in first.calls):
+        is_failing = any(step > 0 for step in logs.find_suspicious_steps(first).values())
+        if not (is_refused or is_failing) and not any(call.is_change for call in first.calls):
             if not self._wait_longer():
                 raise SetupError(_explain_idle_operator(first))
             await self.learn()
@@ -259,6 +261,6 @@ def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
 def _explain_idle_operator(trace: Trace) -> str:
     read = sorted({call.target.resource for call in trace.calls if call.verb in READS})
     lines = [f"the operator changes nothing during the scenario; it only reads {', '.join(read) or 'Leases'}"]
-    lines += [f"    {message}" for message in trace.refusals]
+    lines += [f"    {message}" for message in (*trace.refusals, *trace.logged_errors[-MAX_LISTED:])]
     lines.append("Check that it watches the scenario's namespace. If it is slow to react, raise --settle.")
     return "\n".join(lines)

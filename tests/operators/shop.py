@@ -48,6 +48,11 @@ class Shops(Reconciler[Shop]):
             patch = {"metadata": {"labels": {"explore.argosy.dev/other": None}}}
             await self.client.configmaps.patch("page", patch, namespace=shop.namespace)
         shop.status.phase = "Open"
+        if "panic" in BUGS:
+            print("panic: assignment to entry in nil map [recovered]")
+        if "logged-error" in BUGS:
+            print("ERROR cannot render the page")
+            return 0.5
         if "write-loop" in BUGS:
             shop.status.synced = str(time.time())
             return 0.02

@@ -20,6 +20,10 @@ UNREACHABLE: Final = re.compile(
     re.IGNORECASE,
 )
 """Matches the errors of an operator that talks to its pods or to another system, neither of which exists in a run."""
+MISSING: Final = re.compile(
+    r"not ?found|does not exist|no match(es|ing)|credentials|missing .{0,20}(secret|config ?map)", re.IGNORECASE
+)
+"""Matches the errors about an object that the scenario lacks."""
 _PHASE: Final = re.compile(r"status\.\w*(phase|state|status|health)", re.IGNORECASE)
 _CONDITION: Final = re.compile(r"status\.conditions\[(.*)\]\.status")
 _ERROR: Final = re.compile(r"error|fail(?!over)|invalid|degraded|stalled", re.IGNORECASE)

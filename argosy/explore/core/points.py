@@ -25,7 +25,16 @@ FAULTS: Final = (*REQUEST_FAULTS, "lag", *STALLS, "reconnect", "downtime", "stal
 HOLDS: Final = (*STALLS, "downtime")
 """The faults that keep the operator from seeing some steps when they happen."""
 CHECKS: Final[dict[str, tuple[str, ...]]] = {
-    "clean-run": ("write-loop", "denied", "rejected", "stuck-deletion", "error-status"),
+    "clean-run": (
+        "write-loop",
+        "denied",
+        "rejected",
+        "stuck-deletion",
+        "error-status",
+        "panic",
+        "logged-error",
+        "leftover",
+    ),
     "faults": (*FAULTS, "crash-before", "restart"),
     "spec": ("update", "spec-change", "bad-value"),
     "actors": (

@@ -117,6 +117,10 @@ class Trace(Struct):
     """The keys of the Leases that the operator acquired while it started."""
     logged_errors: list[str] = []
     """The latest lines of the operator's output that look like errors."""
+    logged_problems: list[tuple[int, str]] = []
+    """One line for each error or panic that the operator logged in a step, with that step."""
+    stopped: set[Ref] = set()
+    """The workloads that had pods when the operator scaled them to zero."""
     overwritten: set[tuple[Ref, str]] = set()
     """The paths in Secrets and ConfigMaps whose values the operator has replaced."""
     written: set[Ref] = field(default_factory=set)

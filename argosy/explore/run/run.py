@@ -22,6 +22,7 @@ from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Step, Trace
 from argosy.explore.run import actions
 from argosy.explore.run.api import POLL_S, Api
+from argosy.explore.run.checks import health
 from argosy.explore.run.checks.branch import Branch
 from argosy.explore.run.checks.takeover import Takeover
 from argosy.explore.run.injection import Injection
@@ -136,6 +137,7 @@ class _Run:
         outcome = Outcome(failure, is_tested=is_tested, has_fired=fired_s > 0, faults=self._injection.faults)
         if self._baseline is None or job.merged_steps:
             world.trace.logged_errors = world.list_logged_errors()
+            world.trace.logged_problems = world.list_problems_by_step(self._steps.times)
             pauses = (pause_s for pause_s, changes in world.activity.pauses if changes - world.trace.restless)
             world.trace.longest_pause_s = max(pauses, default=0.0)
             world.trace.refusals = list(world.tracer.refusals)
@@ -235,7 +237,21 @@ class _Run:
             await self._assert_settled(action)
         if self._takeover is not None and self._world.operators:
             await self._takeover.between_steps()
+        await self._check_health()
         raise RunFinished
+
+    async def _check_health(self) -> None:
+        """Raise RunFailed if a fault has done harm that the objects no longer show."""
+        world = self._world
+        baseline = self._baseline
+        fired_s = self._injection.fired_s
+        if baseline is None or not fired_s or self._takeover is not None or self._steps.is_unsettled:
+            return
+        health.require_no_new_panic(world, baseline, fired_s)
+        health.require_no_outage(world, baseline)
+        since_s = max(fired_s, world.step_began_s)
+        patience_s = self._job.settings.patience_s or PATIENCE_S
+        await health.require_no_new_error(world, baseline, since_s, patience_s, self._waiting.report_idle)
 
     async def _start_operator(self) -> None:
         settings = self._job.settings

@@ -169,7 +169,8 @@ class Steps:
         world.tracer.step = len(world.trace.steps)
         self._written = []
         self._first_read_s = None
-        self.times[world.tracer.step :] = [RealClock.now()]
+        world.step_began_s = RealClock.now()
+        self.times[world.tracer.step :] = [world.step_began_s]
         await self._injection.before_step(world.tracer.step)
         world.objects.begin_step()
         world.activity.reset()

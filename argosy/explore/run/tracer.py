@@ -33,6 +33,7 @@ MAX_MESSAGE_CHARS: Final = 600
 MAX_LEADER_TERM_S: Final = 300
 """A Lease that lasts longer is taken for a lock on something else."""
 _ROLLING: Final = ("deployments.apps", "statefulsets.apps", "daemonsets.apps")
+_SCALED: Final = ("deployments.apps", "statefulsets.apps")
 _INPUT_METADATA: Final = ("name", "namespace", "labels", "annotations", "finalizers", "ownerReferences")
 _VERSION_FIELD: Final = re.compile(rb'resourceVersion"?\s*:\s*"?\d')
 
@@ -193,6 +194,9 @@ class Tracer:
         self, request: ApiRequest, before: JsonObject | None, changed: list[tuple[Ref, JsonObject]], revision: int
     ) -> None:
         for ref, obj in changed if len(self._trace.effects) < MAX_EFFECTS else ():
+            is_scaled = ref.resource in _SCALED and request.subresource in ("", "scale")
+            if is_scaled and before and meta.spec(before).get("replicas") and not meta.spec(obj).get("replicas"):
+                self._trace.stopped |= {ref} if meta.status(before).get("replicas") else set()
             if _is_deletion(request):
                 self._trace.effects.append(Effect("deleted", self.step, ref, meta.uid(obj) in self._orphans))
                 self.deletion_revisions.setdefault(self.step, []).append(revision)

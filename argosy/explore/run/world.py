@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import os
 import re
+from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.explore.core.checks import logs
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Trace
 from argosy.explore.run.activity import Activity
@@ -25,7 +27,6 @@ _IN_CLUSTER: Final = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")
 MAX_LOGGED_ERRORS: Final = 30
 MAX_ERROR_CHARS: Final = 700
 _ERROR_LINE: Final = re.compile(r"(?i:\berror\b)|\w(Error|Exception):|^E\d{4} ")
-_ROUTINE_ERROR: Final = re.compile(r"has been modified|already exists|Operation cannot be fulfilled|leaderelection")
 
 
 class RunFinished(Exception):
@@ -62,6 +63,8 @@ class World:
         self.programs: list[Program] = []
         """Every program of the run, including the scenario's."""
         self.operator_users: list[str] = []
+        self.step_began_s = 0.0
+        """When the latest step began, in Unix seconds."""
         self.activity = Activity(self.tracer, self.objects, self.operators)
 
     def build_environment(self, kubeconfig: str, base: Mapping[str, str] = os.environ) -> dict[str, str]:
@@ -108,8 +111,19 @@ class World:
         """Return the operator's latest output lines that look like errors, with credentials redacted."""
         output = (text for program in self.operators for at_s, text in program.lines if at_s >= since_s)
         lines = filter(_ERROR_LINE.search, output)
-        errors = list(dict.fromkeys(text for text in lines if not _ROUTINE_ERROR.search(text)))
+        errors = list(dict.fromkeys(text for text in lines if not logs.ROUTINE.search(text)))
         return [redact_text(text)[:MAX_ERROR_CHARS] for text in errors[-MAX_LOGGED_ERRORS:]]
+
+    def read_problems(self, since_s: float = 0.0) -> list[logs.Line]:
+        """Return the errors and panics in the operator's output, with credentials redacted."""
+        output = (line for program in self.operators for line in program.lines if line[0] >= since_s)
+        found = ((at_s, text) for at_s, text in output if logs.is_error(text) or logs.is_panic(text))
+        return [(at_s, redact_text(text)[:MAX_ERROR_CHARS]) for at_s, text in found]
+
+    def list_problems_by_step(self, times: Sequence[float]) -> list[tuple[int, str]]:
+        """Return one line for each error or panic in each step, given when the steps began."""
+        lines = ((max(0, bisect_right(times, at_s) - 1), text) for at_s, text in self.read_problems())
+        return list({(step, logs.sign(text)): (step, text) for step, text in lines}.values())
 
     def start_operators(self) -> None:
         """Start the operators that are not running."""

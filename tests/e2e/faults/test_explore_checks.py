@@ -39,6 +39,8 @@ def test_a_correct_operator_passes_every_check(tmp_path: Path) -> None:
         ("write-loop", "restart", "never stops writing Shop default/corner"),
         ("error-status", "restart", "is left with status.phase Failed"),
         ("rejected", "restart", "is rejected with 422"),
+        ("panic", "restart", "panics: panic: assignment to entry in nil map"),
+        ("logged-error", "restart", "keeps logging an error: ERROR cannot render the page"),
         ("roll", "restart", "replaced the pods of Deployment default/web"),
         ("leftover", "update", "the change of spec.metrics is applied wrongly: ConfigMap default/metrics exists"),
         ("bad-value", "bad-value", 'status.phase "Failed" instead of "Open"'),

@@ -14,8 +14,10 @@ from typing import Final, NamedTuple
 from argosy.base.verdict import Doubt
 from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks import logs
 from argosy.explore.core.checks.inputs import aim
 from argosy.explore.core.checks.kopf_handlers import find_failing_handlers
+from argosy.explore.core.checks.leftovers import find_leftovers
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import DEFINITIONS, READS, Call, Ref, Step, Trace
 from argosy.objects import meta
@@ -30,9 +32,6 @@ _EXPECTED: Final = re.compile(
     r"being terminated|is terminating|server rejected our request|no new finalizers|metadata\.uid"
 )
 """Matches the rejections that a correct operator gets in a race, such as a JSON patch whose test fails."""
-_MISSING: Final = re.compile(
-    r"not ?found|does not exist|no match(es|ing)|credentials|missing .{0,20}(secret|config ?map)", re.IGNORECASE
-)
 _BUILT_IN_FINALIZER: Final = re.compile(r"(.*\.)?kubernetes\.io/.*|foregroundDeletion|orphan")
 Snapshot = Mapping[Ref, JsonObject]
 
@@ -139,12 +138,18 @@ def find_problems(trace: Trace, step: int, objects: Snapshot) -> Iterator[Proble
                 yield Problem("error-status", ref, f"{ref} is left with {text}", path)
 
 
+def describe_leftovers(baseline: Baseline, trace: Trace, step: int, objects: Snapshot) -> Iterator[Problem]:
+    """Yield a problem for each object that the deletions of a step should have removed."""
+    for ref in find_leftovers(baseline, trace, step, objects):
+        yield Problem("leftover", ref, f"{ref} is left behind after the resource that it was created for is deleted")
+
+
 def is_unavoidable(problem: Problem, trace: Trace) -> bool:
     """Return whether a problem may be due to what the scenario or the simulated cluster lacks."""
     is_cut_off = any(map(health.UNREACHABLE.search, (problem.detail, *trace.logged_errors)))
     if problem.fault == "stuck-deletion":
         return is_cut_off or any(problem.part in meta.finalizers(edit.content) for edit in trace.edits)
-    return problem.fault == "error-status" and (is_cut_off or bool(_MISSING.search(problem.detail)))
+    return problem.fault == "error-status" and (is_cut_off or bool(health.MISSING.search(problem.detail)))
 
 
 def are_probes(problems: Sequence[Problem], step: Step, logged_errors: Sequence[str]) -> bool:
@@ -165,7 +170,13 @@ def plan_clean_points(baseline: Baseline, *, has_assertions: bool) -> list[Point
     """Return a point for each suspicion. A scenario with assertions of its own may provoke an error status."""
     points: dict[tuple[str, str], Point] = {}
     for trace in baseline.traces:
-        for step, problem in _find_suspicions(baseline, trace):
+        suspicions = list(_find_suspicions(baseline, trace))
+        explained = {step for step, problem in suspicions if problem.fault not in ("leftover", "write-loop")}
+        for fault, step in logs.find_suspicious_steps(trace).items():
+            # A rejection or an error status is usually logged too, and is reported only once.
+            if step < baseline.shared_steps and (fault == "panic" or not (has_assertions or step in explained)):
+                points.setdefault((fault, ""), Point(fault, step))
+        for step, problem in suspicions:
             if not is_unavoidable(problem, trace) and not (has_assertions and problem.fault == "error-status"):
                 point = aim(problem.fault, step, baseline.names.of(problem.target, trace))
                 points.setdefault((point.fault, point.resource), point)
@@ -194,7 +205,7 @@ def find_clean_doubts(baseline: Baseline) -> list[Doubt]:
 def _find_suspicions(baseline: Baseline, trace: Trace) -> Iterator[tuple[int, Problem]]:
     states = [dict(step.objects) for step in trace.steps]
     for index, objects in enumerate(states[: baseline.shared_steps]):
-        problems = list(find_problems(trace, index, objects))
+        problems = [*find_problems(trace, index, objects), *describe_leftovers(baseline, trace, index, objects)]
         if trace.is_polling:
             writes = Counter(call.target for call in trace.calls if call.step == index and call.is_change)
             problems += [Problem("write-loop", ref, "") for ref, count in writes.items() if count >= LOOP_WRITES]
@@ -208,6 +219,6 @@ def _is_resolved_later(problem: Problem, states: list[dict[Ref, JsonObject]]) ->
     """Return whether a later step ends the problem, which means that the operator was waiting for that step."""
     uid = meta.uid(states[0].get(problem.target, {}))
     versions = [state[problem.target] for state in states if uid and meta.uid(state.get(problem.target, {})) == uid]
-    if problem.fault == "stuck-deletion":
+    if problem.fault in ("stuck-deletion", "leftover"):
         return len(versions) < len(states)
     return problem.fault == "error-status" and not any(health.find_errors(versions[-1]))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import history
+from argosy.explore.core.checks import kept
 from argosy.explore.core.checks.clean_run import Problem, Snapshot
 from argosy.explore.core.trace import Trace
 from argosy.objects import meta
@@ -31,7 +31,7 @@ def _compare(before: Snapshot, after: Snapshot, baseline: Baseline, trace: Trace
             is_back = bool(new) and not meta.is_deleting(new)
             if health.is_server(ref, old):
                 yield Problem("upgrade", stable, f"the running {stable} is replaced or deleted")
-            elif history.holds_data(stable, baseline) or ref in inputs or (ref.kind == "Service" and is_back):
+            elif kept.holds_data(stable, baseline) or ref in inputs or (ref.kind == "Service" and is_back):
                 yield Problem("upgrade", stable, f"{stable} is deleted{' and created again' * is_back}")
         elif ref.resource in ("secrets", "configmaps"):
             for key, value in (old.get("data") or {}).items():

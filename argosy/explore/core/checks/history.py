@@ -12,13 +12,12 @@ from typing import Final, NamedTuple
 from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks.clean_run import Snapshot, list_rejections
+from argosy.explore.core.checks.kept import RECORD, holds_data, is_record
 from argosy.explore.core.findings import Difference
 from argosy.explore.core.trace import Ref, Trace
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-_STORAGE: Final = ("PersistentVolumeClaim", "PersistentVolume", "Namespace", "CustomResourceDefinition")
-_RECORD: Final = re.compile(r"Job|ReplicaSet|.*(Revision|Backup|Snapshot|Run|Request)")
 _VERSIONED_NAME: Final = re.compile(r"-((?=[a-z]*\d)[a-z0-9]{8,}|(v|rev-?)\d+)$|history|revision")
 _HISTORY: Final = re.compile(
     r"kopf|history|previous|(?<![a-z])(last|old)|initial|first|original|creat|revision|generation|restart|updated",
@@ -45,22 +44,10 @@ class Expected(NamedTuple):
         return dict(self.runs.steps[self.step].objects)
 
 
-def is_record(ref: Ref, obj: JsonObject) -> bool:
-    """Return whether an object stands for something that happened once, such as a Job."""
-    if ref.resource == "pods":
-        return meta.spec(obj).get("restartPolicy") in ("Never", "OnFailure")
-    return bool(_RECORD.fullmatch(ref.kind))
-
-
-def holds_data(ref: Ref, runs: Baseline) -> bool:
-    """Return whether an object holds what the operator could not create again."""
-    return ref.kind in _STORAGE or runs.has_generated_data(ref)
-
-
 def is_history(item: Difference) -> bool:
     """Return whether a difference is in a field or an object that records earlier states."""
     is_typed = item.path.startswith("spec.") and ".metadata." not in item.path
-    return bool(_RECORD.fullmatch(item.target.kind) or (not is_typed and _HISTORY.search(item.path)))
+    return bool(RECORD.fullmatch(item.target.kind) or (not is_typed and _HISTORY.search(item.path)))
 
 
 def find_unapplied(objects: Snapshot, trace: Trace, wanted: Expected, earlier: Expected | None) -> list[Difference]:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import clean_run, history
+from argosy.explore.core.checks import clean_run, kept
 from argosy.explore.core.checks.inputs import Sample, aim, find_input, is_target, list_samples, merge_steps
 from argosy.explore.core.checks.spec_changes import Change, is_changeable, list_changes, select_spec, split_update
 from argosy.explore.core.points import Point
@@ -62,7 +62,7 @@ def plan_updates(baseline: Baseline) -> Iterator[Point]:
         first = find_input(trace, replace(point, step=final.step))
         if not before or not first or health.is_finished(before) or not merge_steps(trace, final.step, step):
             continue
-        schema = _find_schema(trace, step, edit.target, final.content)
+        schema = find_schema(trace, step, edit.target, final.content)
         if all(is_changeable(change.path, schema) for change in split_update(first.content, final.content)):
             yield point
 
@@ -77,7 +77,8 @@ def split_point(trace: Trace, update: Point) -> list[Point]:
     return [aim("spec-change", update.step - 1, new.target, *change.format()) for change in changes]
 
 
-def _find_schema(trace: Trace, step: int, ref: Ref, obj: JsonObject) -> JsonObject:
+def find_schema(trace: Trace, step: int, ref: Ref, obj: JsonObject) -> JsonObject:
+    """Return the schema of a custom resource as of a step, or an empty dict."""
     crds = (crd for key, crd in trace.steps[step].objects if key.kind == "CustomResourceDefinition")
     versions = (each for crd in crds if meta.name(crd) == ref.resource for each in meta.spec(crd)["versions"])
     schemas = (each.get("schema") or {} for each in versions if obj["apiVersion"].endswith(f"/{each['name']}"))
@@ -90,7 +91,7 @@ def _plan_spec_changes(trace: Trace, samples: Sequence[Sample]) -> Iterator[Poin
         live = dict(trace.steps[step].objects)[ref]
         if health.is_finished(live) or not merge_steps(trace, created, step):
             continue
-        changes = list_changes(obj, _find_schema(trace, step, ref, obj))
+        changes = list_changes(obj, find_schema(trace, step, ref, obj))
         changes = [item for item in changes if (ref.resource, item.path, item.is_new) not in planned]
         planned |= {(ref.resource, item.path, item.is_new) for item in changes}
         for fault, limit in (("spec-change", MAX_CHANGES), ("bad-value", MAX_BAD_VALUES)):
@@ -106,7 +107,7 @@ def list_children(baseline: Baseline, step: int) -> Iterator[tuple[Ref, JsonObje
     owners = {meta.uid(obj) for ref, obj in objects if health.is_custom(ref) and _is_maintained(obj)}
     for ref, obj in objects:
         is_child = ref in created and any(owner.get("uid") in owners for owner in meta.owner_references(obj))
-        if is_child and not (meta.is_deleting(obj) or history.is_record(ref, obj) or baseline.is_ignored(ref)):
+        if is_child and not (meta.is_deleting(obj) or kept.is_record(ref, obj) or baseline.is_ignored(ref)):
             yield baseline.names.of(ref, trace), obj
 
 
@@ -124,7 +125,7 @@ def _plan_child_points(baseline: Baseline, first: int) -> Iterator[Point]:
     for step in range(first, baseline.shared_steps):
         for ref, obj in list_children(baseline, step):
             # Refusing to replace a lost volume or password with an empty or new one is a valid choice.
-            if ref in seen or history.holds_data(ref, baseline) or counts[ref.resource] >= MAX_CHILDREN_PER_RESOURCE:
+            if ref in seen or kept.holds_data(ref, baseline) or counts[ref.resource] >= MAX_CHILDREN_PER_RESOURCE:
                 continue
             seen.add(ref)
             counts[ref.resource] += 1

@@ -118,6 +118,15 @@ def is_changeable(path: Path, schema: JsonObject) -> bool:
     return True
 
 
+def is_certainly_valid(change: Change, schema: JsonObject) -> bool:
+    """Return whether a change picks one of a field's few values, so that the operator must be able to apply it."""
+    for name in change.path:
+        schema = _schema_of(schema, name)
+    is_pull_policy = change.path[-1].lower().endswith("pullpolicy") and change.value in _KNOWN_ENUMS[0]
+    is_listed = change.value is not None and change.value in (schema.get("enum") or ())
+    return isinstance(change.value, bool) or is_listed or is_pull_policy
+
+
 def _schema_of(parent: JsonObject, name: str) -> JsonObject:
     found = (parent.get("properties") or {}).get(name) or parent.get("items") or parent.get("additionalProperties")
     return found if isinstance(found, dict) else {}

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.explore.core.checks.clean_run import Problem, are_probes, find_problems
+from argosy.explore.core.checks import logs
+from argosy.explore.core.checks.clean_run import Problem, are_probes, describe_leftovers, find_problems
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.points import Point, build_api_faults
-from argosy.explore.run.checks.branch import Branch
+from argosy.explore.run.checks import health
+from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.world import RunFailed
 from argosy.host import RealClock
 
@@ -18,11 +20,16 @@ MAX_LOOP_WAIT_S: Final = 20.0
 
 
 async def check_problem(branch: Branch) -> None:
-    """Fail if a rejection, a stuck deletion or an error status outlasts the patience."""
+    """Fail if a rejection, a stuck deletion, an error status or a leftover object outlasts the patience."""
     point = branch.point
 
     def list_problems() -> list[Problem]:
-        found = find_problems(branch.world.trace, point.step, branch.objects)
+        trace = branch.world.trace
+        objects = branch.objects
+        found = [
+            *find_problems(trace, point.step, objects),
+            *describe_leftovers(branch.baseline, trace, point.step, objects),
+        ]
         return [item for item in found if (item.fault, item.target.resource) == (point.fault, point.resource)]
 
     await branch.let_react()
@@ -31,6 +38,26 @@ async def check_problem(branch: Branch) -> None:
     except RunFailed:
         if not are_probes(list_problems(), branch.world.trace.steps[point.step], branch.world.list_logged_errors()):
             raise
+
+
+async def check_panic(branch: Branch) -> None:
+    """Fail if the operator has logged a panic."""
+    await branch.let_react()
+    health.require_no_panic(branch.world, 0.0)
+
+
+async def check_logged_error(branch: Branch) -> None:
+    """Fail if the operator still logs the same error when the patience has run out."""
+    world = branch.world
+    deadline_s = world.activity.elapsed_s + branch.patience_s
+    while world.activity.elapsed_s < deadline_s:
+        branch.report_idle(None)
+        await world.activity.next_tick()
+    found = logs.find_recurring(world.read_problems(world.step_began_s), RealClock.now())
+    if any(map(logs.is_excused, found)):
+        raise NotApplicable
+    if found:
+        raise RunFailed(logs.describe("logged-error", branch.point.step, found))
 
 
 async def check_write_loop(branch: Branch) -> None:

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import history
+from argosy.explore.core.checks import clean_run, history
 from argosy.explore.core.checks.history import Expected
 from argosy.explore.core.checks.inputs import find_input, is_target, merge_steps
-from argosy.explore.core.checks.spec_changes import Change
+from argosy.explore.core.checks.planning import find_schema
+from argosy.explore.core.checks.spec_changes import Change, is_certainly_valid
 from argosy.explore.core.findings import Failure
-from argosy.explore.core.trace import Ref, Step
+from argosy.explore.core.health import find_errors
+from argosy.explore.core.trace import READS, Edit, Ref, Step
+from argosy.explore.run.checks import health
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.job import read_traces
 from argosy.explore.run.sandbox import count_failed_connections
@@ -22,6 +26,13 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.merge_patch import create_merge_patch
 from argosy.objects.types import JsonObject
+
+
+class _Moment(NamedTuple):
+    """How many requests the operator had made at a time, which is in Unix seconds."""
+
+    calls: int
+    at_s: float
 
 
 async def play_reference(branch: Branch) -> None:
@@ -58,17 +69,56 @@ async def check_change(branch: Branch) -> None:
         raise NotApplicable
     usual = Expected(branch.baseline, branch.point.step)
     changed = change_object(branch, sample.content)
+    began = _Moment(len(branch.world.trace.calls), RealClock.now())
     if not await _update(branch, sample.content, changed):
         if branch.point.fault == "bad-value":
             return
         raise NotApplicable
     alone = await _require_applied(branch, sample.target, usual) if branch.job.reference_file else None
+    # This is raised last, so that a known finding about undoing the change keeps its ID.
+    unhealthy = await _find_unhealthy(branch, sample, began)
     before = branch.objects.get(sample.target, {})
-    if not await _update(branch, changed, sample.content):
-        return
+    if await _update(branch, changed, sample.content):
+        await _require_undone(branch, sample.target, before, usual, alone)
+    if unhealthy is not None:
+        raise RunFailed(unhealthy)
+
+
+async def _find_unhealthy(branch: Branch, sample: Edit, began: _Moment) -> Failure | None:
+    """Return how a change that is certainly valid breaks the operator, unless the resource's status says so."""
+    world = branch.world
+    schema = find_schema(branch.baseline.traces[0], branch.point.step, sample.target, sample.content)
+    if not is_certainly_valid(Change.parse(branch.point.field, branch.point.value), schema):
+        return None
+    usual = {call.target for call in clean_run.list_rejections(world.trace.calls[: began.calls])}
+
+    def find_rejection() -> Failure | None:
+        calls = (call for call in world.trace.calls[began.calls :] if call.verb not in READS)
+        found = clean_run.find_rejections(world.trace, calls, branch.objects)
+        return branch.describe_problems([item for item in found if item.target not in usual])
+
+    def is_reported() -> bool:
+        obj = branch.objects.get(sample.target, {})
+        return any(find_errors(obj)) or history.is_refused(obj, {})
+
+    try:
+        await branch.require(lambda: None if is_reported() else find_rejection())
+        if not is_reported():
+            await health.require_no_new_error(
+                world, branch.baseline, began.at_s, branch.patience_s, branch.report_idle
+            )
+    except RunFailed as failed:
+        return None if is_reported() else failed.failure
+    return None
+
+
+async def _require_undone(
+    branch: Branch, ref: Ref, before: JsonObject, usual: Expected, alone: Expected | None
+) -> None:
+    """Wait for the state of the clean runs. `before` is the resource before its change was undone."""
 
     def find_failure() -> Failure | None:
-        if history.is_refused(branch.objects.get(sample.target, {}), before):
+        if history.is_refused(branch.objects.get(ref, {}), before):
             return None
         found = history.find_unapplied(branch.objects, branch.world.trace, usual, alone)
         return branch.describe_differences(found, "the clean runs", "undoing that does not restore the state: {}")

@@ -8,16 +8,19 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from argosy.explore.core.points import CHECKS
-from argosy.explore.run.checks import actors, clean_run, restarts, spec
+from argosy.explore.run.checks import actors, clean_run, health, restarts, spec
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.sandbox import count_failed_connections
 from argosy.explore.run.world import RunFinished
+from argosy.host import RealClock
 from argosy.objects.errors import ApiError
 from argosy.tasks import background
 
 _CHECKS: Final[dict[str, Callable[[Branch], Awaitable[None]]]] = {
     **dict.fromkeys(CHECKS["clean-run"], clean_run.check_problem),
     "write-loop": clean_run.check_write_loop,
+    "panic": clean_run.check_panic,
+    "logged-error": clean_run.check_logged_error,
     "update": spec.check_update,
     "spec-change": spec.check_change,
     "bad-value": spec.check_change,
@@ -74,7 +77,25 @@ class Takeover:
             branch.was_self_contained = branch.job.has_own_network and not count_failed_connections()
             branch.world.tracer.step = len(branch.world.trace.steps) - 1
             self._on_start()
-            await (spec.play_reference if branch.job.merged_steps else _CHECKS[branch.point.fault])(branch)
+            if branch.job.merged_steps:
+                await spec.play_reference(branch)
+            else:
+                await _run_check(branch)
         except (NotApplicable, ApiError):
             raise RunFinished(is_conclusive=False) from None
         raise RunFinished
+
+
+async def _run_check(branch: Branch) -> None:
+    """Run a point's own check, and then the health rules that apply to it."""
+    point = branch.point
+    world = branch.world
+    began_s = RealClock.now()
+    await _CHECKS[point.fault](branch)
+    if point.check in ("clean-run", "upgrade") or branch.allows_exit:
+        return
+    health.require_no_new_panic(world, branch.baseline, began_s)
+    if point.fault == "restart":
+        health.require_no_outage(world, branch.baseline)
+    if point.check != "spec":
+        await health.require_no_new_error(world, branch.baseline, began_s, branch.patience_s, branch.report_idle)

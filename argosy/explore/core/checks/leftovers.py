@@ -1,0 +1,48 @@
+"""Finds the objects that outlive the custom resources for which the operator created them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks.kept import holds_data, is_record
+from argosy.explore.core.health import is_custom
+from argosy.explore.core.trace import Ref, Trace
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+_KEEP: Final = re.compile(r"\b(keep|retain|orphan|preserve)(?!.?alive)\w*'(?!: False)", re.IGNORECASE)
+"""Matches a key or a value in the `repr` of a spec or of annotations that asks for objects to be kept."""
+
+
+def find_leftovers(baseline: Baseline, trace: Trace, step: int, objects: Mapping[Ref, JsonObject]) -> Iterator[Ref]:
+    """Yield what the operator has left behind, if this step deletes the last of the scenario's custom resources."""
+    edits = [edit for edit in trace.edits if edit.step <= step and is_custom(edit.target)]
+    if not any(edit.verb == "delete" and edit.step == step for edit in edits):
+        return
+    if any(edit.target in objects or _asks_to_keep(edit.content) for edit in edits):
+        return
+    first = max(1, min(edit.step for edit in edits))
+    created = {item.target for item in trace.effects if item.action == "created" and first <= item.step <= step}
+    created -= {item.target for item in trace.effects if item.step < first} | {edit.target for edit in trace.edits}
+    # An object that the operator updates on a deletion, such as a shared table, is kept on purpose.
+    created -= {call.target for call in trace.calls if call.step == step and call.is_change}
+    for ref in sorted(created & objects.keys()):
+        obj = objects[ref]
+        is_kept = holds_data(baseline.names.of(ref, trace), baseline) or is_record(ref, obj) or _asks_to_keep(obj)
+        if not (is_kept or meta.is_deleting(obj) or baseline.is_ignored(ref) or _has_valid_owner(ref, obj, trace)):
+            yield ref
+
+
+def _asks_to_keep(obj: JsonObject) -> bool:
+    return bool(_KEEP.search(repr([obj.get("spec"), meta.annotations(obj)])))
+
+
+def _has_valid_owner(ref: Ref, obj: JsonObject, trace: Trace) -> bool:
+    """Return whether an object is left to the garbage collector, which ignores a cluster-scoped object's namespaced
+    owners.
+    """
+    owners = (trace.uids.get(str(owner.get("uid"))) for owner in meta.owner_references(obj))
+    return any(ref.namespace or owner is None or not owner.namespace for owner in owners)
