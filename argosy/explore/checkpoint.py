@@ -46,6 +46,8 @@ class Checkpoint(_Header):
     findings: list[Finding] = []
     provisional: set[Point] = set()
     """The points that were started before the slow clean run had confirmed the baseline."""
+    effects: list[tuple[Point, bool]] = []
+    """Whether each change of a field had an effect."""
 
 
 def locate(settings: Settings) -> str:

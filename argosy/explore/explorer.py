@@ -11,6 +11,7 @@ from argosy.base.errors import describe_error
 from argosy.base.verdict import Doubt
 from argosy.explore import checkpoint
 from argosy.explore.core.coverage import TRIED
+from argosy.explore.core.overview import list_kinds
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report
 from argosy.explore.learning import Learning
@@ -165,6 +166,7 @@ class _Exploration:
         report.points = list(dict.fromkeys([*planned, *found, *sorted(self._owed, key=str)]))
         report.steps = [str(step) for step in baseline.steps]
         report.scenario_doubts = self._learning.find_doubts()
+        report.kinds = list_kinds(baseline.traces[0])
         report.varying_fields = baseline.list_varying_fields()
         report.patience_s = settings.patience_s or PATIENCE_S
         if settings.budget_s and not settings.patience_s and "kopf" not in baseline.traces[0].user_agent:
@@ -210,6 +212,7 @@ class _Exploration:
         report = self._report
         report.results = dict(saved.results)
         report.findings = saved.findings
+        report.effects = dict(saved.effects)
         self._provisional = saved.provisional
         for finding in report.findings:
             recording = os.path.join(self._settings.results_dir, os.path.basename(finding.recording))
@@ -223,6 +226,7 @@ class _Exploration:
             return
         report = self._report
         state = checkpoint.Checkpoint(checkpoint.FORMAT, self._inputs, list(report.results.items()), report.findings)
+        state.effects = list(report.effects.items())
         if not self._is_baseline_final:
             state.provisional = self._provisional
         try:

@@ -8,8 +8,9 @@ from importlib import resources
 import jinja2
 
 from argosy.base.errors import describe_error
+from argosy.explore.core.overview import format_answer
 from argosy.explore.core.points import describe_point
-from argosy.explore.core.report import ReplayCommand, Report, describe_step, format_totals, printable
+from argosy.explore.core.report import ReplayCommand, Report, capitalize, describe_step, format_totals, printable
 from argosy.explore.core.timeline import describe_call
 from argosy.files import atomic_file
 
@@ -31,7 +32,8 @@ def render_report(report: Report, replay_command: ReplayCommand) -> str:
     environment = jinja2.Environment(
         autoescape=True, trim_blocks=True, lstrip_blocks=True, undefined=jinja2.StrictUndefined
     )
-    environment.filters["sentence"] = _capitalize
+    environment.filters["sentence"] = capitalize
+    environment.filters["answer"] = format_answer
     environment.filters["basename"] = os.path.basename
     template = resources.files("argosy.explore").joinpath("report.html").read_text(encoding="utf-8")
     page = environment.from_string(template).render(
@@ -44,8 +46,3 @@ def render_report(report: Report, replay_command: ReplayCommand) -> str:
         describe_step=describe_step,
     )
     return printable(page)
-
-
-def _capitalize(text: str) -> str:
-    """Capitalize the first word, unless it is the name of a field or a file."""
-    return text[0].upper() + text[1:] if text.partition(" ")[0].isalpha() else text

@@ -79,6 +79,8 @@ class Learning:
         self._adopt([first, *(_require_trace(outcome, "passed once but then failed") for outcome in outcomes)])
         for message in first.refusals:
             self._note(f"RBAC denies a request even without a fault: {message}")
+        for message in dict.fromkeys(first.skipped):
+            self._note(f"The scenario goes on without a write: {message}")
         for index, step in enumerate(first.steps[:MAX_DESCRIBED_STEPS]):
             if work := describe_work(first, index):
                 self._note(f"In step {index} ({step}), the operator {work}.")
@@ -261,6 +263,9 @@ def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
 def _explain_idle_operator(trace: Trace) -> str:
     read = sorted({call.target.resource for call in trace.calls if call.verb in READS})
     lines = [f"the operator changes nothing during the scenario; it only reads {', '.join(read) or 'Leases'}"]
-    lines += [f"    {message}" for message in (*trace.refusals, *trace.logged_errors[-MAX_LISTED:])]
+    lines += [
+        f"    {message}"
+        for message in (*dict.fromkeys(trace.skipped), *trace.refusals, *trace.logged_errors[-MAX_LISTED:])
+    ]
     lines.append("Check that it watches the scenario's namespace. If it is slow to react, raise --settle.")
     return "\n".join(lines)

@@ -76,6 +76,8 @@ class Trials:
                     self._note_failure_without_fault(outcome.failure)
                     outcome = again
             if outcome is not None:
+                if outcome.has_effect is not None:
+                    self._report.effects[point] = outcome.has_effect
                 self._store(point, await self._judge(point, outcome, early_replays))
         finally:
             for task in early_replays:

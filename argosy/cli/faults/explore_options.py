@@ -13,7 +13,7 @@ FLAG_HEADINGS: Final = {
     "Project options": "--dry-run --save",
     "Scenario options": "--operator --upgrade-from --scenario --setup --service-account --nodes --network "
     "--disable-controller --kubernetes-version --feature-gates",
-    "Exploration options": "--budget --jobs --fault --ignore --patience --settle --replay --list",
+    "Exploration options": "--quick --budget --jobs --fault --ignore --patience --settle --replay --list",
     "CI options": "--min-coverage --accept --shard --resume",
     "Output options": "--results --junit --json --help",
 }
@@ -56,6 +56,10 @@ class Options:
     service_account: Annotated[
         str, _option("NAMESPACE/NAME", "Run the operator with this service account instead of as an administrator.")
     ] = ""
+    quick: Annotated[
+        bool,
+        typer.Option("--quick", help="Inject no API faults: only check the clean run, each field and a restart."),
+    ] = False
     budget: Annotated[str, _option("DURATION", "Start no further fault points after this time, such as 5m.")] = ""
     jobs: Annotated[
         int,

@@ -26,6 +26,7 @@ from argosy.explore.settings import NODES, SETTLE_S, Settings
 
 MAX_JOBS: Final = 256
 BUILD_TIMEOUT_S: Final = 3600.0
+QUICK_CHECKS: Final = ("update", "spec-change", "restart")
 _VITAL_CONTROLLERS: Final = ("serviceaccount", "node-lifecycle", "node-ipam")
 
 
@@ -107,7 +108,7 @@ def _read_flags(options: Options) -> Configuration:
         feature_gates=options.feature_gates or None,
         disabled_controllers=options.disable_controller or None,
         upgrade_from=options.upgrade_from or None,
-        faults=options.fault or None,
+        faults=[*(QUICK_CHECKS if options.quick else ()), *(options.fault or ())] or None,
         ignore=options.ignore,
         budget=options.budget or None,
         patience=options.patience or None,

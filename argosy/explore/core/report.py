@@ -22,11 +22,15 @@ from argosy.explore.core.coverage import (
 from argosy.explore.core.doubts import INTERRUPTED
 from argosy.explore.core.findings import Finding, Symptoms
 from argosy.explore.core.identity import split_ids
+from argosy.explore.core.overview import Kind, KindRow, build_rows, format_table
 from argosy.explore.core.points import Point, describe_point
 from argosy.explore.core.timeline import describe_call
 from argosy.objects.types import JsonObject
 
 MAX_SHOWN: Final = 12
+MAX_DIFFERENCES: Final = 6
+MAX_OUTPUT_LINES: Final = 13
+"""Enough for a program's last lines and the reason for its panic."""
 KOPF_BACKOFF_S: Final = 60
 _UNPRINTABLE: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Matches terminal escapes and the characters that XML forbids, which an operator's output may contain."""
@@ -61,6 +65,21 @@ class Report:
     min_coverage: float = FULL_COVERAGE
     shard: Shard = field(default_factory=Shard)
     html_path: str = ""
+    kinds: list[Kind] = field(default_factory=list)
+    effects: dict[Point, bool] = field(default_factory=dict)
+    """Whether each change of a field had an effect."""
+
+    @property
+    def overview(self) -> list[KindRow]:
+        """The results by kind and field. A replay has none."""
+        return (
+            [] if self.is_replay else build_rows(self.kinds, self.points, self.results, self.effects, self.findings)
+        )
+
+    @property
+    def unexercised_kinds(self) -> list[str]:
+        """The custom kinds that the operator watches, but of which no object ever exists."""
+        return [kind.name for kind in self.kinds if not kind.is_exercised]
 
     def accepts(self, finding_id: str) -> bool:
         """Return whether the user has accepted every symptom of a finding."""
@@ -130,23 +149,27 @@ def describe_finding(finding: Finding, report: Report) -> str:
 
 
 def format_finding(finding: Finding, report: Report, replay_command: ReplayCommand) -> str:
-    """Format an operator bug for the terminal: a one-sentence description, the evidence, and how to investigate
+    """Format an operator bug for the terminal: what is wrong and when, the evidence, and how to investigate
     it.
     """
     failure = finding.failure
-    lines = [describe_finding(finding, report), *failure.evidence]
+    lines = [
+        f"{capitalize(failure.summarize())}.",
+        f"This happens when {describe_point(finding.point, report.steps)}.",
+    ]
+    if blamed := finding.timeline.blamed:
+        lines.append(f"{blamed.blame}: {describe_call(blamed.call)} in step {blamed.step}.")
+    lines += failure.evidence
     if differences := failure.list_differences():
         lines.append(f"Compared with {failure.compared_with} after {describe_step(failure.step, report)}:")
-        lines += [f"  - {text}" for text in differences[:MAX_SHOWN]]
-        lines += [f"  - and {len(differences) - MAX_SHOWN} more"] * (len(differences) > MAX_SHOWN)
+        lines += [f"  - {text}" for text in differences[:MAX_DIFFERENCES]]
+        lines += [f"  - and {len(differences) - MAX_DIFFERENCES} more"] * (len(differences) > MAX_DIFFERENCES)
     if failure.output:
-        lines += ["Last output:", *(f"  {line}" for line in failure.output[-2 * MAX_SHOWN :])]
+        lines += ["Last output:", *(f"  {line}" for line in failure.output[-MAX_OUTPUT_LINES:])]
     if finding.similar:
         counts = Counter(point.fault for point in finding.similar).most_common()
         others = ", ".join(f"{count} {fault}" for fault, count in counts)
         lines.append(f"Other points with the same effect: {others}.")
-    if blamed := finding.timeline.blamed:
-        lines.append(f"{blamed.blame}: {describe_call(blamed.call)} in step {blamed.step}.")
     lines += [*report.list_caveats(finding), f"ID:        {finding.id}"]
     lines += [
         f"Recording: {finding.recording or 'none; the replay makes one'}",
@@ -161,7 +184,8 @@ def format_report(report: Report, replay_command: ReplayCommand) -> str:
     The text lists the operator bugs found, then the faults whose failures could not be confirmed, and ends with a
     summary.
     """
-    parts = [
+    parts = [format_table(rows)] if (rows := report.overview) else []
+    parts += [
         f"{number}. {format_finding(finding, report, replay_command)}\n"
         for number, finding in enumerate(report.new_findings, start=1)
     ]
@@ -200,6 +224,8 @@ def format_totals(report: Report) -> str:
     if report.tested + counts["error"] < len(report.points):
         reason = "the exploration was interrupted" if report.is_interrupted else "the budget ran out"
         summary += f" The other points were not tested, because {reason}."
+    if report.unexercised_kinds:
+        summary += f" The scenario does not exercise {', '.join(report.unexercised_kinds)}."
     return summary
 
 
@@ -232,6 +258,8 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
             item.check: {"planned": item.planned, "tried": item.tried, "results": dict(item.results)}
             for item in report.coverage
         },
+        "kinds": [{**row._asdict(), "fields": [item._asdict() for item in row.fields]} for row in report.overview],
+        "unexercised_kinds": report.unexercised_kinds,
         "min_coverage": report.min_coverage,
         "shard": f"{report.shard.number}/{report.shard.count}",
         "report": report.html_path or None,
@@ -281,6 +309,11 @@ def build_junit(report: Report, replay_command: ReplayCommand, error: str = "") 
     ElementTree.indent(suites)
     document: bytes = ElementTree.tostring(suites, encoding="utf-8", xml_declaration=True)
     return document
+
+
+def capitalize(text: str) -> str:
+    """Capitalize the first word, unless it is the name of a field or a file."""
+    return text[0].upper() + text[1:] if text.partition(" ")[0].isalpha() else text
 
 
 def printable(text: str) -> str:

@@ -138,5 +138,7 @@ class Trace(Struct):
     user_agent: str = ""
     refusals: list[str] = []
     """The first messages with which RBAC denied the operator's requests."""
+    skipped: list[str] = []
+    """Why the API server rejected objects that the scenario can do without."""
     ports: set[int] = set()
     """The fixed TCP ports that the operator listened on."""

@@ -137,14 +137,14 @@ def _infer_scenario(project: Project, repository: Repository) -> None:
             config.samples = found
     if config.scenario:
         setup, settings.actions = scenario.read_scenario(str(project.root / config.scenario), config.namespace)
-    elif config.samples:
-        paths = [project.root / path for path in config.samples]
-        setup, settings.actions = samples.build_scenario(paths, crds, config.namespace, project.notes)
-    elif not crds:
-        raise SetupError(f"{project.root} has no CRD; pass the CRDs with --setup, or pass --scenario")
+    elif config.samples or crds:
+        paths = [project.root / path for path in config.samples or ()]
+        has_webhook = bool(project.list_installed("MutatingWebhookConfiguration"))
+        setup, settings.actions = samples.build_scenario(
+            paths, crds, config.namespace, project.notes, has_mutating_webhook=has_webhook
+        )
     else:
-        kinds = ", ".join(crd["spec"]["names"]["kind"] for crd in crds)
-        raise SetupError(f"{project.root} has no sample of {kinds}; add one to examples/, or pass --scenario")
+        raise SetupError(f"{project.root} has no CRD; pass the CRDs with --setup, or pass --scenario")
     settings.setup += setup
 
 

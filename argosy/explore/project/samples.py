@@ -10,8 +10,10 @@ from typing import Final
 
 from argosy.control_plane.apiserver.types.schema.structural.prune_and_default import prune
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
+from argosy.deploy.lifecycle.manifests import Manifest
 from argosy.explore import rendering
 from argosy.explore.core.checks.spec_changes import Change, list_changes
+from argosy.explore.project import sample_values
 from argosy.explore.project.installation import PEERINGS, find_crd, find_scope, place
 from argosy.explore.project.repository import Repository
 from argosy.explore.settings import NODES, Action, SetupError
@@ -118,10 +120,19 @@ def _find_referenced(repository: Repository, directory: Path, samples: Sequence[
 
 
 def build_scenario(
-    paths: Sequence[Path], crds: Sequence[JsonObject], namespace: str, notes: list[str]
+    paths: Sequence[Path],
+    crds: Sequence[JsonObject],
+    namespace: str,
+    notes: list[str],
+    *,
+    has_mutating_webhook: bool = False,
 ) -> tuple[list[Action], list[Action]]:
-    """Return (the setup, the steps) that exercise the samples in `paths`. Raises UserError or OSError."""
+    """Return (the setup, the steps) that exercise the samples in `paths`, or generated ones if there are none.
+
+    Raises UserError or OSError.
+    """
     items = [item for path in paths for item in (rendering.render if path.is_dir() else rendering.read_file)(path)]
+    items = items if paths else _generate_samples(crds, notes)
     if unknown := sorted({item.obj["kind"] for item in items if not find_scope(item.obj, crds)}):
         notes.append(f"Samples are left out, because these kinds have no CRD: {', '.join(unknown)}.")
     items = [item for item in items if find_scope(item.obj, crds)]
@@ -131,8 +142,10 @@ def build_scenario(
         raise SetupError(f"{', '.join(map(str, paths))} has no resource that the cluster would serve")
     # A repository may have the same sample in several API versions.
     samples = {(item.obj["kind"], meta.key(item.obj)): (item.where, item.obj) for item in own}
-    objects = list(samples.values())
+    objects = sample_values.order_by_reference(list(samples.values()))
     _drop_outdated(objects, crds, notes)
+    if not has_mutating_webhook:  # It could make a sample valid.
+        objects = _select_valid(objects, crds, notes)
     if unused := {crd["spec"]["names"]["kind"] for crd in crds} - {*PEERINGS, *(obj["kind"] for _, obj in objects)}:
         notes.append(f"The scenario has no sample of {', '.join(sorted(unused))}.")
     for _, obj in objects:
@@ -143,12 +156,46 @@ def build_scenario(
             obj["spec"]["nodeName"] = FIRST_NODE
     others = [(item.where, item.obj) for item in (*namespaces, *items) if item not in own]
     steps = [
-        Action("apply", "the samples", objects),
+        Action("apply", "the samples", objects, is_optional=len(objects) > 1),
         *_build_change(objects, crds),
         Action("delete", "the samples", objects[::-1], is_optional=True),
-        Action("apply", "the samples again", objects),
+        Action("apply", "the samples again", objects, is_optional=len(objects) > 1),
     ]
     return [Action("apply", "what the samples need", others)] * bool(others), steps
+
+
+def _generate_samples(crds: Sequence[JsonObject], notes: list[str]) -> list[Manifest]:
+    """Return samples that are made from the CRDs' schemas. Raises SetupError if there are none."""
+    own = [crd for crd in crds if crd["spec"]["names"]["kind"] not in PEERINGS]
+    generated = list(filter(None, map(sample_values.generate, own)))[:MAX_SAMPLE_FILES]
+    if not generated:
+        kinds = ", ".join(crd["spec"]["names"]["kind"] for crd in crds)
+        raise SetupError(f"the project has no sample of {kinds}; add one to examples/, or pass --scenario")
+    kinds = ", ".join(obj["kind"] for obj in generated)
+    notes.append(f"The samples of {kinds} are generated, with only the required fields. Add real ones to examples/.")
+    return [Manifest(f"the generated sample of {obj['kind']}", obj) for obj in generated]
+
+
+def _select_valid(
+    samples: Sequence[tuple[str, JsonObject]], crds: Sequence[JsonObject], notes: list[str]
+) -> list[tuple[str, JsonObject]]:
+    """Return the samples that their CRD accepts, if need be with more fields. Raises SetupError if there are none."""
+    valid = []
+    rejected = []
+    for where, obj in samples:
+        schema = _find_schema(obj, crds)
+        name = f"{obj['kind']} {meta.name(obj)}"
+        if not schema or not (problem := sample_values.explain_invalid(obj, schema)):
+            valid.append((where, obj))
+        elif sample_values.explain_invalid(completed := sample_values.complete(obj, schema), schema):
+            rejected.append(f"{where}: {name} is invalid: {problem}")
+        else:
+            valid.append((where, completed))
+            notes.append(f"{name} gets generated values for its required fields, because it is invalid: {problem}.")
+    if not valid:
+        raise SetupError(f"{rejected[0]}; add a valid sample to examples/, or pass --scenario")
+    notes += [f"A sample is left out. {text}." for text in rejected]
+    return valid
 
 
 def _drop_outdated(samples: list[tuple[str, JsonObject]], crds: Sequence[JsonObject], notes: list[str]) -> None:

@@ -30,6 +30,7 @@ def format_summary(project: Project) -> str:
     variables = [each["name"] for each in container.get("env", ())]
     for source in container.get("envFrom") or ():
         variables += [f"all of {source[key]['name']}" for key in ("configMapRef", "secretRef") if key in source]
+    scenario = config.scenario or _join(config.samples or ["generated samples"])
     rows = {
         "Manifests": _join(path + _describe_source(project, path) for path in config.manifests or ()),
         "CRDs": _join(crd["names"]["kind"] for crd in crds),
@@ -41,7 +42,7 @@ def format_summary(project: Project) -> str:
         "Identity": f"service account {settings.service_account}" if settings.service_account else "administrator",
         "Webhooks": _join(hooks),
         "Network": "only the cluster; --network host lifts that" if settings.is_offline else "this machine's",
-        "Scenario": f"{config.scenario or _join(config.samples or ())}, in namespace {config.namespace}",
+        "Scenario": f"{scenario}, in namespace {config.namespace}",
         "Steps": _join(map(str, settings.actions)),
         "Tests": _join(os.path.relpath(test, project.root) for test in project.tests),
     }

@@ -17,8 +17,11 @@ from argosy.objects.types import JsonObject
 _REJECTIONS: Final = (400, 403, 404, 422)
 
 
-async def send_objects(api: Api, action: Action) -> str:
-    """Write or delete the action's objects. Return why that failed, or an empty string."""
+async def send_objects(api: Api, action: Action, skipped: list[str] | None = None) -> str:
+    """Write or delete the action's objects. Return why that failed, or an empty string.
+
+    `skipped` receives the rejections of optional objects.
+    """
     for where, obj in action.objects:
         may_fail, placed = action.is_optional, _in_namespace(obj, action.namespace)
         failure = f"{where}: cannot {action.kubectl_verb} {obj['kind']} {meta.name(obj)}"
@@ -33,6 +36,8 @@ async def send_objects(api: Api, action: Action) -> str:
         except ApiError as error:
             if error.code not in _REJECTIONS or not may_fail:
                 return f"{failure}: {error.message}"
+            if skipped is not None and action.is_optional and action.verb == "apply":
+                skipped.append(f"{failure}: {error.message}")
         else:
             if action.must_fail:
                 return f"{where}: {obj['kind']} {meta.name(obj)} is accepted, but the test expects an error"

@@ -74,6 +74,8 @@ class Outcome(Struct, tag=True):
     """False if the fault never fired, or if the scenario gave up before the operator could recover."""
     has_fired: bool = True
     """False if the run ended before any fault had fired, so that a failure cannot be due to one."""
+    has_effect: bool | None = None
+    """Whether the change of a field had an effect, if that is known."""
     trace: Trace | None = None
     """The trace of a clean run or a reference run."""
     faults: list[JsonObject] = []

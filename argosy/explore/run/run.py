@@ -135,6 +135,7 @@ class _Run:
             raise SetupError("\n    ".join([f"with --upgrade-from, {failure.summarize()}", *failure.output]))
         is_tested = self._is_conclusive and fired_s > 0
         outcome = Outcome(failure, is_tested=is_tested, has_fired=fired_s > 0, faults=self._injection.faults)
+        outcome.has_effect = self._takeover.branch.has_effect if self._takeover else None
         if self._baseline is None or job.merged_steps:
             world.trace.logged_errors = world.list_logged_errors()
             world.trace.logged_problems = world.list_problems_by_step(self._steps.times)
@@ -260,7 +261,7 @@ class _Run:
         await self._steps.start_operators()
 
     async def _send_objects(self, action: Action, api: Api) -> None:
-        if detail := await actions.send_objects(api, action):
+        if detail := await actions.send_objects(api, action, self._world.trace.skipped):
             await self._fail_scenario(detail, [], was_unsettled=self._steps.is_unsettled)
         await self._assert_at_once(action)
 

@@ -43,6 +43,8 @@ class Branch:
     """Whether it is right for the operator to exit."""
     was_self_contained: bool = False
     """Whether the run has a network of its own, in which no connection had failed when the check began."""
+    has_effect: bool | None = None
+    """Whether the point's change of a field has an effect, if that is known."""
 
     @property
     def patience_s(self) -> float:

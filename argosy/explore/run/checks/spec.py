@@ -8,13 +8,15 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import clean_run, history
+from argosy.explore.core.checks import clean_run, effects, history
 from argosy.explore.core.checks.history import Expected
 from argosy.explore.core.checks.inputs import find_input, is_target, merge_steps
 from argosy.explore.core.checks.planning import find_schema
 from argosy.explore.core.checks.spec_changes import Change, is_certainly_valid
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.health import find_errors
+from argosy.explore.core.overview import NOT_UNDONE
+from argosy.explore.core.points import format_field
 from argosy.explore.core.trace import READS, Edit, Ref, Step
 from argosy.explore.run.checks import health
 from argosy.explore.run.checks.branch import Branch, NotApplicable
@@ -77,6 +79,8 @@ async def check_change(branch: Branch) -> None:
     alone = await _require_applied(branch, sample.target, usual) if branch.job.reference_file else None
     # This is raised last, so that a known finding about undoing the change keeps its ID.
     unhealthy = await _find_unhealthy(branch, sample, began)
+    if unhealthy is None and alone is not None:
+        unhealthy = await _find_ignored(branch, sample, alone)
     before = branch.objects.get(sample.target, {})
     if await _update(branch, changed, sample.content):
         await _require_undone(branch, sample.target, before, usual, alone)
@@ -112,6 +116,32 @@ async def _find_unhealthy(branch: Branch, sample: Edit, began: _Moment) -> Failu
     return None
 
 
+async def _find_ignored(branch: Branch, sample: Edit, alone: Expected) -> Failure | None:
+    """Note whether a change has an effect, and return a failure if it concerns a well-known field and has none."""
+    point = branch.point
+    trace = branch.world.trace
+    change = Change.parse(point.field, point.value)
+    on_creation = branch.baseline.compare(point.step, list(alone.objects.items()), alone.runs.traces[0])
+
+    def find_failure() -> Failure | None:
+        objects = branch.objects
+        on_update = branch.baseline.compare(point.step, list(objects.items()), trace)
+        branch.has_effect = effects.has_effect([*on_creation, *on_update], sample.target)
+        own = trace.written - {edit.target for edit in trace.edits}
+        # A value that the change removes would be in the earlier objects.
+        written = [obj for ref, obj in (*objects.items(), *branch.baseline.steps[point.step].objects) if ref in own]
+        if branch.has_effect or not effects.must_have_effect(change, sample.content, written):
+            return None
+        detail = f"{format_field(point.field)} of {sample.target} reaches no object that the operator writes"
+        return Failure("problem", point.step, detail=detail, cause=("no-effect", sample.target.resource, point.field))
+
+    try:
+        await branch.require(find_failure)
+    except RunFailed as failed:
+        return failed.failure
+    return None
+
+
 async def _require_undone(
     branch: Branch, ref: Ref, before: JsonObject, usual: Expected, alone: Expected | None
 ) -> None:
@@ -121,7 +151,7 @@ async def _require_undone(
         if history.is_refused(branch.objects.get(ref, {}), before):
             return None
         found = history.find_unapplied(branch.objects, branch.world.trace, usual, alone)
-        return branch.describe_differences(found, "the clean runs", "undoing that does not restore the state: {}")
+        return branch.describe_differences(found, "the clean runs", NOT_UNDONE)
 
     await _require(branch, find_failure, usual)
 

@@ -225,3 +225,33 @@ def test_manifests_with_rbac_are_preferred(root: Path, monkeypatch: pytest.Monke
     candidates = [["deploy/operator.yaml"], ["deploy/operator.yaml", "deploy/rbac.yaml"]]
     monkeypatch.setattr("argosy.explore.project.layouts._list_candidates", lambda _: candidates)
     assert "deploy/rbac.yaml" in inference.infer(root, Configuration()).config.manifests
+
+
+def require_size(crd: str) -> str:
+    spec = "{required: [size], properties: {size: {type: integer, minimum: 3}}}"
+    return crd.replace("names:", f"validation: {{openAPIV3Schema: {{properties: {{spec: {spec}}}}}}}, names:")
+
+
+def test_an_invalid_sample_is_completed_or_left_out(root: Path) -> None:
+    write(root, {"deploy/crds/app.yaml": require_size(CRD), "deploy/crds/db.yaml": require_size(define("Db"))})
+    write(root, {"examples/db.yaml": APP.replace("App", "Db").replace("replicas: 1", "size: 1")})
+    project = inference.infer(root, Configuration())
+    assert [obj["spec"]["size"] for _, obj in project.settings.actions[0].objects] == [3]
+    assert "Db web-sample is invalid: spec.size" in " ".join(project.notes)
+
+
+def test_a_sample_follows_the_one_that_it_names(root: Path) -> None:
+    database = APP.replace("App", "Db").replace("generateName: web-", "name: admin")
+    write(root, {"deploy/crds/db.yaml": define("Db"), "examples/db.yaml": database})
+    created = inference.infer(root, Configuration()).settings.actions[0]
+    assert [obj["kind"] for _, obj in created.objects] == ["Db", "App"]
+    assert created.is_optional
+
+
+def test_a_project_without_samples_gets_one_from_its_schema(root: Path) -> None:
+    (root / "examples").rename(root / ".hidden")
+    (root / "tests/app.yaml").unlink()
+    with pytest.raises(UserError, match="has no sample of App"):
+        inference.infer(root, Configuration())
+    write(root, {"deploy/crds/app.yaml": require_size(CRD)})
+    assert inference.infer(root, Configuration()).settings.actions[0].objects[0][1]["spec"] == {"size": 3}

@@ -249,12 +249,12 @@ def test_a_new_report_is_empty_and_an_interrupted_one_says_so() -> None:
 
 
 def test_one_more_difference_is_counted_and_a_blamed_write_is_named() -> None:
-    differences = [field(f"spec.{number}") for number in range(13)]
+    differences = [field(f"spec.{number}") for number in range(7)]
     finding = Finding(
         POINTS[0], Failure("differs", 1, differences), timeline=align([], [write("patch")], differences)
     )
     text = format_report(Report(findings=[finding]), str)
-    assert "- and 1 more\n   Last write: patch App default/web in step 1.\n" in text
+    assert "Last write: patch App default/web in step 1.\n   Compared" in text and "- and 1 more\n" in text
 
 
 def test_junit_is_a_document_that_skips_only_points_without_a_pass() -> None:

@@ -119,20 +119,20 @@ def test_the_text_lists_only_unconfirmed_points_as_such() -> None:
     assert "without a fault:\n   drop,step=1,until=1\nCoverage" in text and "were not tested" not in text
 
 
-@pytest.mark.parametrize(("count", "more"), [(11, []), (12, []), (26, ["  - and 14 more"])])
+@pytest.mark.parametrize(("count", "more"), [(5, []), (6, []), (26, ["  - and 20 more"])])
 def test_a_finding_shows_a_bounded_part_of_its_evidence(count: int, more: list[str]) -> None:
     report = example_report()
     differences = [missing("Pod", f"web-{number}") for number in range(count)]
     output = [f"line {number}" for number in range(30)]
     report.findings[0].failure = Failure("differs", 1, differences, output=output)
-    first, *lines = format_report(report, str).partition("\n   ID:")[0].split("\n   ")
-    assert first.startswith("1. When ") and first.endswith(f"{differences[0]}.")
+    first, when, *lines = format_report(report, str).partition("\n   ID:")[0].split("\n   ")
+    assert first == f"1. {differences[0]}." and when.startswith("This happens when ")
     assert lines == [
         "Compared with the clean runs after step 1 (apply a.yaml):",
-        *(f"  - {each}" for each in differences[:12]),
+        *(f"  - {each}" for each in differences[:6]),
         *more,
         "Last output:",
-        *(f"  {line}" for line in output[-24:]),
+        *(f"  {line}" for line in output[-13:]),
         "Other points with the same effect: 1 error.",
     ]
 
