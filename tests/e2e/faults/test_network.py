@@ -250,7 +250,8 @@ def test_examples_in_the_faults_guide_pass(space: Cluster, capsys: pytest.Captur
     """Run each test in the Python block of docs/guides/testing/faults.md."""
     cluster = space
     page = (ROOT / "docs/guides/testing/faults.md").read_text(encoding="utf-8")
-    (block,) = re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+    blocks = re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+    (block,) = (each for each in blocks if "def test_" in each)
     module: dict[str, Any] = {}
     exec(compile(block, "docs/guides/testing/faults.md", "exec"), module)
     tests = {name: value for name, value in module.items() if name.startswith("test_")}

@@ -128,7 +128,7 @@ def test_a_partition_keeps_its_hooks_while_other_faults_change(layout: Layout, c
 
     with chaos.partition("etcd-1", from_=["etcd-2"]):
         before = hooks()
-        with chaos.partition("node-1", from_=["cp-1"]):
+        with chaos.partition("node-1", from_=["cp-1"], must_hit=False):
             assert hooks() == before and len(before) == 3
             assert is_cut_off(layout, "etcd-1", "etcd-2")
         assert hooks() == before
