@@ -77,12 +77,11 @@ class ChaosMeshAdmission(AdmissionPlugin):
         kind = meta.spec(obj)["type"] if obj["kind"] == api.SCHEDULE else obj["kind"]
         if self._schema_version(attributes) in _SCHEMAS_WITHOUT.get(kind, ()):
             raise errors.bad_request(f"the CRDs are too old for {kind}; run `argosy addons add chaos-mesh`")
-        if found := validation.validate(obj, old) or list(
-            validate_conditions(meta.spec(obj), "spec", compile_condition)
-        ):
-            raise errors.invalid(api.GROUP, attributes.kind.kind, attributes.name, found)
         if old is not None and _get_orders(old) == _get_orders(obj):
             return
+        found = validation.validate(obj, old) or list(validate_conditions(meta.spec(obj), "spec", compile_condition))
+        if found:
+            raise errors.invalid(api.GROUP, attributes.kind.kind, attributes.name, found)
         plural = attributes.kind.plural
         for namespace in api.affected_namespaces(obj):
             action = AuthzAttributes(attributes.user, "create", api.GROUP, plural, namespace=namespace)
