@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterator
 from typing import Final
 
@@ -56,6 +57,9 @@ PART_ANNOTATION: Final = "chaos-mesh.org/part"
 """The annotation on a PodFault that says which part of its experiment it carries out."""
 ROLE: Final = "argosy:chaos-mesh"
 
+_MAX_PREFIX_CHARS: Final = 54
+"""With its suffix, a derived name then has the 63 characters that a label's value may have."""
+
 SOURCE: Final = "."
 TARGET: Final = ".Target"
 """The `selectorKey` of records for the pods that `spec.selector` and `spec.target` select."""
@@ -73,6 +77,15 @@ def plural(kind: str) -> str:
 def crd_name(kind: str) -> str:
     """Return the name of a kind's CRD."""
     return f"{plural(kind)}.{GROUP}"
+
+
+def derive_name(prefix: str, owner: JsonObject, distinction: object = "", *, fits_label: bool = True) -> str:
+    """Return a name that starts with `prefix`, and is the same only for the same owner and distinction.
+
+    With `fits_label`, a long prefix is cut so that the name can be a label's value.
+    """
+    digest = hashlib.sha256(f"{meta.uid(owner)} {distinction}".encode()).hexdigest()
+    return f"{prefix[:_MAX_PREFIX_CHARS].rstrip('.') if fits_label else prefix}-{digest[:8]}"
 
 
 def is_addon_crd(crd: JsonObject | None) -> bool:

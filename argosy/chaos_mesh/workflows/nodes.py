@@ -6,7 +6,6 @@ retry cannot run a step twice.
 
 from __future__ import annotations
 
-import hashlib
 from typing import Final, NamedTuple
 
 from argosy.chaos_mesh import api
@@ -29,8 +28,6 @@ OWNER_LABEL: Final = "chaos-mesh.org/controlled-by"
 ABORT_ANNOTATION: Final = "workflow.chaos-mesh.org/abort"
 BODY_FIELDS: Final = {**api.TEMPLATE_FIELDS, api.SCHEDULE: "schedule", api.STATUS_CHECK: "statusCheck"}
 """The types of node that run one object of the same kind, each with the field that holds that object's spec."""
-MAX_PREFIX_CHARS: Final = 54
-"""A name is also a label's value, which has at most 63 characters."""
 
 
 class Stop(NamedTuple):
@@ -98,12 +95,6 @@ def list_child_templates(node: JsonObject) -> list[str] | None:
     return [each["target"] for each in results if each["evaluationResult"] == "True"]
 
 
-def derive_name(prefix: str, owner: JsonObject, distinction: object = "") -> str:
-    """Return a name that starts with `prefix`, and is the same only for the same owner and distinction."""
-    digest = hashlib.sha256(f"{meta.uid(owner)} {distinction}".encode()).hexdigest()
-    return f"{prefix[:MAX_PREFIX_CHARS].rstrip('.')}-{digest[:8]}"
-
-
 def build_node(workflow: JsonObject, owner: JsonObject, template_name: str, index: int, now_s: float) -> JsonObject:
     """Return the node that runs a template as the owner's child at `index`. Raises LookupError for an unknown one."""
     template = next((each for each in meta.spec(workflow)["templates"] if each["name"] == template_name), None)
@@ -114,12 +105,14 @@ def build_node(workflow: JsonObject, owner: JsonObject, template_name: str, inde
     spec["startTime"] = rfc3339(now_s)
     if "deadline" in template:
         spec["deadline"] = rfc3339(now_s + durations.parse_go_duration(template["deadline"]))
-    return _build_owned(api.WORKFLOW_NODE, derive_name(template_name, owner, index), spec, owner, meta.name(workflow))
+    return _build_owned(
+        api.WORKFLOW_NODE, api.derive_name(template_name, owner, index), spec, owner, meta.name(workflow)
+    )
 
 
 def build_body(node: JsonObject) -> JsonObject:
     """Return the experiment, Schedule, StatusCheck or pod that a node runs."""
-    spec, name = meta.spec(node), derive_name(meta.name(node), node)
+    spec, name = meta.spec(node), api.derive_name(meta.name(node), node)
     if spec["type"] != TASK:
         return _build_owned(spec["type"], name, spec[BODY_FIELDS[spec["type"]]], node, spec["workflowName"])
     task = spec["task"]

@@ -5,7 +5,6 @@ Upstream: chaos-mesh `controllers/schedule/{cron,active,pause,gc}`.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Sequence
 
 from argosy.chaos_mesh import api, records
@@ -108,13 +107,9 @@ class ScheduleController(ChaosMeshController):
         The experiment's name is derived from the time of the Schedule's last run, so that a retry cannot create a
         duplicate.
         """
-        kind, run = meta.spec(schedule)["type"], f"{meta.uid(schedule)} {meta.status(schedule).get('time')}"
-        # A Workflow's name must fit into a label's value.
-        prefix = (
-            meta.name(schedule)[: nodes.MAX_PREFIX_CHARS].rstrip(".") if kind == api.WORKFLOW else meta.name(schedule)
-        )
+        kind, last_run = meta.spec(schedule)["type"], meta.status(schedule).get("time")
         metadata = {
-            "name": f"{prefix}-{hashlib.sha256(run.encode()).hexdigest()[:8]}",
+            "name": api.derive_name(meta.name(schedule), schedule, last_run, fits_label=kind == api.WORKFLOW),
             "namespace": meta.namespace(schedule),
             "labels": {api.SCHEDULE_LABEL: meta.name(schedule)},
             "ownerReferences": [meta.owner_reference(schedule)],

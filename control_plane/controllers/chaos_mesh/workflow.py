@@ -219,7 +219,7 @@ class WorkflowController(ChaosMeshController):
         return [self._get_child(node, template, index) for index, template in enumerate(templates)]
 
     def _get_child(self, owner: JsonObject, template: str, index: int) -> JsonObject | None:
-        return self._get_owned(api.WORKFLOW_NODE, nodes.derive_name(template, owner, index), owner)
+        return self._get_owned(api.WORKFLOW_NODE, api.derive_name(template, owner, index), owner)
 
     def _get_owned(self, kind: str, name: str, owner: JsonObject) -> JsonObject | None:
         found = self.informer(_KINDS[kind]).get(f"{meta.namespace(owner)}/{name}")
