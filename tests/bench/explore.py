@@ -1,6 +1,7 @@
-"""How many runs a minute `argosy explore` makes, and how much CPU time each takes.
+"""How many runs a minute `argosy explore` makes, how much CPU time each takes, and how long `--quick` takes.
 
 To compare releases on the same operator, set OTHER_ARGOSY to the `argosy` command of another installation.
+EXPLORE_PARTS=quick or EXPLORE_PARTS=faults measures only that part.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from collections.abc import Iterator
 from argosy.base.verdict import Verdict
 from tests.bench.bench import Bench, CannotMeasure
 from tests.bench.table import Table
+from tests.operators import wide
 from tests.root import ROOT
 
 OPERATORS = ROOT / "tests" / "operators"
@@ -23,10 +25,36 @@ SIZES = (1, 3, 2, 4, 1)
 FAULTS = "crash,lost-response,conflict,error,throttle,lag,stall,drop,missed-events,reconnect,downtime,stale-restart"
 """The faults that 0.4.0 also plans, so that releases make the same runs."""
 BUDGET = os.environ.get("EXPLORE_BUDGET", "10m")
+PARTS = os.environ.get("EXPLORE_PARTS", "quick,faults").split(",")
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    """Explore a correct operator that is written with the SDK."""
+    """Explore correct operators that are written with the SDK."""
+    if "quick" in PARTS:
+        yield _measure_quick(bench)
+    if "faults" in PARTS:
+        yield _measure_faults(bench)
+
+
+def _measure_quick(bench: Bench) -> Table:
+    project = bench.folder / "wide"
+    for name, manifest in zip(("deploy/crd.yaml", "examples/site.yaml"), wide.build_manifests(), strict=True):
+        (project / name).parent.mkdir(parents=True)
+        (project / name).write_text(json.dumps(manifest))
+    command = [sys.executable, "-m", "argosy.cli", "explore", str(project), "--quick", "--json"]
+    command += ["--operator", shlex.join([sys.executable, wide.__file__]), f"--results={project}/results"]
+    before_s = _read_children_cpu_s()
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise CannotMeasure(f"argosy explore exited with code {done.returncode}:\n{done.stdout}{done.stderr}")
+    report = json.loads(done.stdout)
+    tried = sum(field["is_tried"] for kind in report["kinds"] for field in kind["fields"])
+    table = Table("argosy explore --quick", ("fields tried", "points", "runs", "s in all", "CPU s in all"))
+    table.add(tried, len(report["points"]), report["runs"], report["duration_s"], _read_children_cpu_s() - before_s)
+    return table
+
+
+def _measure_faults(bench: Bench) -> Table:
     scenario, source = bench.folder / "explore", OPERATORS / "scenarios" / "worker_pool"
     scenario.mkdir()
     (scenario / "0-crd.yaml").write_text((source / "0-crd.yaml").read_text())
@@ -63,7 +91,7 @@ def measure(bench: Bench) -> Iterator[Table]:
         runs = report["runs"]
         seconds = report["duration_s"]
         table.add(name, runs, seconds, 60 * runs / seconds, (_read_children_cpu_s() - before_s) / runs)
-    yield table
+    return table
 
 
 def _read_children_cpu_s() -> float:
