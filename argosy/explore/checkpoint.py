@@ -27,6 +27,7 @@ from argosy.files import atomic_file
 FORMAT: Final = 1
 MAX_DIRECTORIES: Final = 2000
 _MAY_DIFFER: Final = ("budget_s", "jobs", "results_dir", "checkpoint_dir", "resumes", "min_coverage", "accepted")
+_VERSION: Final = "Argosy's version"
 _SOURCES: Final = (".py", ".go", ".mod", ".rs", ".java", ".kt", ".cs", ".js", ".ts", ".rb", ".sh")
 _NOT_SOURCES: Final = ("vendor", "node_modules", "site-packages", "target", "__pycache__")
 _GENERATED: Final = re.compile(rb'"LS0tLS1CRUdJTi[^"]*"|"checksum/[^"]*":"\w+"')
@@ -70,6 +71,9 @@ def load(path: str, inputs: dict[str, str]) -> Checkpoint | None:
         if number == FORMAT:
             checkpoint = msgspec.json.decode(data, type=Checkpoint)
             changed = sorted({name for name, _ in inputs.items() ^ checkpoint.inputs.items()})
+            if is_from_other_release(checkpoint, inputs):  # It may have had other settings.
+                shared = inputs.keys() & checkpoint.inputs.keys() - {_VERSION, "created_by"}
+                changed = [name for name in changed if name in shared]
             if not changed:
                 return checkpoint
             problem = f"these inputs have changed: {', '.join(changed)}"
@@ -80,12 +84,17 @@ def load(path: str, inputs: dict[str, str]) -> Checkpoint | None:
     raise SetupError(f"cannot resume from {path}: {problem}. Start again without resuming")
 
 
+def is_from_other_release(checkpoint: Checkpoint, inputs: dict[str, str]) -> bool:
+    """Return whether another release of Argosy wrote a checkpoint, so that its points had other checks."""
+    return checkpoint.inputs.get(_VERSION) != inputs.get(_VERSION)
+
+
 def digest_inputs(settings: Settings) -> dict[str, str]:
     """Return a digest of each setting that affects results, of the operator's code, and of Argosy's version."""
     values = {name: value for name, value in msgspec.structs.asdict(settings).items() if name not in _MAY_DIFFER}
     values["scenario"] = values.pop("actions")
     values["environment"] = {name: _without_inherited(name, text) for name, text in settings.environment.items()}
-    values["Argosy's version"] = metadata.version("argosy")
+    values[_VERSION] = metadata.version("argosy")
     values["programs and source files"] = list(map(_digest_file, _list_code(settings)))
     texts = {name: _GENERATED.sub(b"", msgspec.json.encode(value)) for name, value in values.items()}
     return {name: hashlib.sha256(text).hexdigest() for name, text in texts.items()}

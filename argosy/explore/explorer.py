@@ -217,9 +217,10 @@ class _Exploration:
         for finding in report.findings:
             recording = os.path.join(self._settings.results_dir, os.path.basename(finding.recording))
             finding.recording = recording if os.path.isfile(recording) else ""
-            if not finding.is_outdated:  # Other findings may be accepted now.
-                report.results |= dict.fromkeys((finding.point, *finding.similar), report.result_of(finding))
+        report.refresh_results()  # Other findings may be accepted now.
         self._note(f"Resuming with the results of {len(report.results)} points.")
+        if checkpoint.is_from_other_release(saved, self._inputs):
+            self._note("Another release of Argosy saved them. Start again to apply this release's checks to them.")
 
     def _save(self) -> None:
         if not self._inputs:

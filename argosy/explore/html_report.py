@@ -8,6 +8,7 @@ from importlib import resources
 import jinja2
 
 from argosy.base.errors import describe_error
+from argosy.explore.core.identity import abbreviate
 from argosy.explore.core.overview import format_answer
 from argosy.explore.core.points import describe_point
 from argosy.explore.core.report import ReplayCommand, Report, capitalize, describe_step, format_totals, printable
@@ -38,6 +39,7 @@ def render_report(report: Report, replay_command: ReplayCommand) -> str:
     template = resources.files("argosy.explore").joinpath("report.html").read_text(encoding="utf-8")
     page = environment.from_string(template).render(
         report=report,
+        abbreviate=abbreviate,
         findings=sorted(report.findings, key=lambda finding: report.accepts(finding.id)),
         totals=format_totals(report),
         replay_command=replay_command,

@@ -92,6 +92,8 @@ class Trials:
             if result not in ("error", "failed", "accepted"):
                 self._note(f"Withdrawn, because it does not recur with more time: {finding.failure.summarize()}.")
         report.results[point] = result
+        if result == "accepted":  # Its digest may have revealed that an earlier finding's symptoms are accepted.
+            report.refresh_results()
 
     async def _judge(self, point: Point, outcome: Outcome, early_replays: list[asyncio.Task[Outcome]]) -> Result:
         if outcome.error:
@@ -164,6 +166,8 @@ class Trials:
         finding = find_group(failure, (item for item in current if report.accepts(item.id) == report.accepts(own_id)))
         if finding is not None:
             finding.similar.append(point)
+            if own_id != finding.id or finding.variants:
+                finding.variants = sorted({*(finding.variants or [finding.id]), own_id})
             finding.id = merge_ids([finding.id, own_id])
         return finding
 

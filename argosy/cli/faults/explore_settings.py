@@ -16,6 +16,7 @@ from argosy.config_file.schema import suggest_name
 from argosy.explore import rendering, scenario
 from argosy.explore.core.coverage import parse_coverage, parse_shard
 from argosy.explore.core.identity import parse_ids
+from argosy.explore.core.ordering import FIRST_PHASE
 from argosy.explore.core.points import SELECTABLE
 from argosy.explore.project import configuration, inference
 from argosy.explore.project.commands import anchor_command
@@ -26,7 +27,6 @@ from argosy.explore.settings import NODES, SETTLE_S, Settings
 
 MAX_JOBS: Final = 256
 BUILD_TIMEOUT_S: Final = 3600.0
-QUICK_CHECKS: Final = ("update", "spec-change", "restart")
 _VITAL_CONTROLLERS: Final = ("serviceaccount", "node-lifecycle", "node-ipam")
 
 
@@ -108,7 +108,7 @@ def _read_flags(options: Options) -> Configuration:
         feature_gates=options.feature_gates or None,
         disabled_controllers=options.disable_controller or None,
         upgrade_from=options.upgrade_from or None,
-        faults=[*(QUICK_CHECKS if options.quick else ()), *(options.fault or ())] or None,
+        faults=[*(FIRST_PHASE if options.quick else ()), *(options.fault or ())] or None,
         ignore=options.ignore,
         budget=options.budget or None,
         patience=options.patience or None,

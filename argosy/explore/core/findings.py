@@ -140,9 +140,12 @@ class Finding(Struct):
     """The path of the replay's recording as an HTML page."""
     similar: list[Point] = []
     id: str = ""
+    """The full ID, with one part for each symptom of any of its points."""
     timeline: Timeline = field(default_factory=Timeline)
     is_outdated: bool = False
     """Whether the baseline has changed since, so that the point is yet to be tested again."""
+    variants: list[str] = []
+    """The different full IDs of its points' failures. It is empty as long as they all equal `id`."""
 
 
 def have_same_cause(first: Failure, second: Failure) -> bool:

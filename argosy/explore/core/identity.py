@@ -1,7 +1,8 @@
 """Gives findings IDs that are the same in every exploration, so that known findings can be accepted.
 
 Which point reveals a bug first depends on timing, the budget and the shard, and some points leave more objects wrong
-than others. So an ID has one part for each symptom, and a finding is accepted if all its parts are.
+than others. So an ID has one part for each symptom, and a finding is accepted if all its parts are. If that
+is too long to print, a digest stands for all the symptoms of one failure.
 """
 
 from __future__ import annotations
@@ -11,10 +12,11 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.explore.core.findings import Failure
+from argosy.explore.core.findings import Failure, Finding
 from argosy.explore.core.points import Point
 
 PART_CHARS: Final = 6
+MAX_PARTS: Final = 5
 _ID: Final = re.compile(rf"[0-9a-f]{{{PART_CHARS}}}(-[0-9a-f]{{{PART_CHARS}}})*")
 
 
@@ -24,7 +26,7 @@ def identify(point: Point, failure: Failure) -> str:
     if failure.reason in ("scenario", "unsettled"):  # Otherwise one ID would accept every failed assertion.
         provocation.append(str(failure.step))
     texts = ("\n".join((*provocation, *_without_list_items(symptom))) for symptom in failure.symptoms)
-    return merge_ids(hashlib.sha256(text.encode()).hexdigest()[:PART_CHARS] for text in texts)
+    return merge_ids(map(_digest, texts))
 
 
 def _without_list_items(symptom: tuple[str, ...]) -> tuple[str, ...]:
@@ -40,6 +42,27 @@ def merge_ids(ids: Iterable[str]) -> str:
 def split_ids(ids: Iterable[str]) -> set[str]:
     """Return the parts of these IDs."""
     return {part for text in ids for part in text.split("-")}
+
+
+def abbreviate(finding: Finding) -> str:
+    """Return the ID that is printed with a finding. Accepting it accepts the failures of all its points."""
+    if len(split_ids([finding.id])) <= MAX_PARTS:
+        return finding.id
+    sets = {text: split_ids([text]) for text in finding.variants or [finding.id]}
+    largest = [text for text in sets if not any(sets[text] < other for other in sets.values())]
+    # The others matter to an exploration whose budget or shard leaves out the points with the most symptoms.
+    others = sorted(sets.keys() - largest, key=lambda text: (-len(text), text))
+    return merge_ids(map(_digest, [*largest, *others][: max(MAX_PARTS, len(largest))]))
+
+
+def expand_ids(accepted: Iterable[str], seen: Iterable[str]) -> set[str]:
+    """Return the accepted parts, with those of each full ID in `seen` whose digest is accepted."""
+    parts = split_ids(accepted)
+    return parts | split_ids(text for text in seen if parts and _digest(text) in parts)
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:PART_CHARS]
 
 
 def parse_ids(texts: Iterable[str], flag: str) -> list[str]:

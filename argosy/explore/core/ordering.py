@@ -23,6 +23,10 @@ four, so they rarely reveal a bug of the operator.
 """
 
 
+FIRST_PHASE: Final = ("update", "spec-change", "restart")
+"""The points of `--quick`. Most bugs need no fault, so a budget is spent on these first."""
+
+
 class Promise(IntEnum):
     """How likely a fault on a request is to reveal a bug, from most to least."""
 
@@ -35,7 +39,7 @@ class Promise(IntEnum):
 
 
 def order_points(points: Iterable[Point], promises: Mapping[Point, Promise]) -> list[Point]:
-    """Return the suspicions about the clean run, then one point of each fault, then the others by their shares."""
+    """Return the checks of the clean run, the first phase, one point of each fault, and the rest by shares."""
     seen: Counter[tuple[object, ...]] = Counter()
     ranks: dict[Point, tuple[int, ...]] = {}
     for point in dict.fromkeys(points):
@@ -50,6 +54,11 @@ def order_points(points: Iterable[Point], promises: Mapping[Point, Promise]) -> 
     places: dict[Point, tuple[float, ...]] = {}
     for point in sorted(ranks, key=lambda point: ranks[point]):
         share = _SHARES.get(point.fault, 1)
-        places[point] = (point.check != "clean-run", turns[point.fault] / share, -share)
+        places[point] = (
+            point.check != "clean-run",
+            point.fault not in FIRST_PHASE,
+            turns[point.fault] / share,
+            -share,
+        )
         turns[point.fault] += 1
     return sorted(places, key=lambda point: places[point])

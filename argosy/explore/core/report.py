@@ -21,7 +21,7 @@ from argosy.explore.core.coverage import (
 )
 from argosy.explore.core.doubts import INTERRUPTED
 from argosy.explore.core.findings import Finding, Symptoms
-from argosy.explore.core.identity import split_ids
+from argosy.explore.core.identity import abbreviate, expand_ids, split_ids
 from argosy.explore.core.overview import Kind, KindRow, build_rows, format_table
 from argosy.explore.core.points import Point, describe_point
 from argosy.explore.core.timeline import describe_call
@@ -83,16 +83,26 @@ class Report:
 
     def accepts(self, finding_id: str) -> bool:
         """Return whether the user has accepted every symptom of a finding."""
-        return split_ids([finding_id]) <= split_ids(self.accepted)
+        return split_ids([finding_id]) <= expand_ids(self.accepted, [finding_id, *self._list_ids()])
+
+    def _list_ids(self) -> list[str]:
+        return [text for finding in self.findings for text in (finding.id, *finding.variants)]
 
     def explain_acceptance(self, finding: Finding) -> str:
         """Return the user's reasons for accepting a finding."""
         parts = split_ids([finding.id])
-        return "; ".join(reason for known, reason in self.accepted.items() if reason and parts & split_ids([known]))
+        reasons = (reason for known, reason in self.accepted.items() if parts & expand_ids([known], self._list_ids()))
+        return "; ".join(filter(None, reasons))
 
     def result_of(self, finding: Finding) -> Result:
         """Return the result of a finding's points."""
         return "accepted" if self.accepts(finding.id) else "failed"
+
+    def refresh_results(self) -> None:
+        """Mark the points of each current finding as failed or accepted."""
+        for finding in self.findings:
+            if not finding.is_outdated:
+                self.results |= dict.fromkeys((finding.point, *finding.similar), self.result_of(finding))
 
     def list_caveats(self, finding: Finding) -> list[str]:
         """Return the reasons why a finding's fault may not be to blame."""
@@ -170,7 +180,7 @@ def format_finding(finding: Finding, report: Report, replay_command: ReplayComma
         counts = Counter(point.fault for point in finding.similar).most_common()
         others = ", ".join(f"{count} {fault}" for fault, count in counts)
         lines.append(f"Other points with the same effect: {others}.")
-    lines += [*report.list_caveats(finding), f"ID:        {finding.id}"]
+    lines += [*report.list_caveats(finding), f"ID:        {abbreviate(finding)}"]
     lines += [
         f"Recording: {finding.recording or 'none; the replay makes one'}",
         f"Replay:    {replay_command(finding.point)}",
@@ -190,7 +200,7 @@ def format_report(report: Report, replay_command: ReplayCommand) -> str:
         for number, finding in enumerate(report.new_findings, start=1)
     ]
     accepted = [finding for finding in report.findings if report.accepts(finding.id)]
-    parts += [f"Accepted {finding.id}: {describe_finding(finding, report)}" for finding in accepted]
+    parts += [f"Accepted {abbreviate(finding)}: {describe_finding(finding, report)}" for finding in accepted]
     if "not confirmed" in report.results.values():
         parts.append("These points failed once, but not in a replay, or also without a fault:")
         parts += [f"   {point}" for point, result in report.results.items() if result == "not confirmed"][:MAX_SHOWN]
@@ -236,7 +246,8 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
         "doubts": [asdict(doubt) for doubt in report.doubts],
         "findings": [
             {
-                "id": finding.id,
+                "id": abbreviate(finding),
+                "full_id": finding.id,
                 "accepted": report.accepts(finding.id),
                 "check": finding.point.check,
                 "summary": describe_finding(finding, report),

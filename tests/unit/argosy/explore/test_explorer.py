@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from argosy.explore import checkpoint, explorer
 from argosy.explore.core.coverage import Shard
 from argosy.explore.core.findings import Difference, Failure
-from argosy.explore.core.identity import identify
+from argosy.explore.core.identity import abbreviate, identify
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_json, build_junit, format_report
 from argosy.explore.core.trace import Call
@@ -72,6 +72,22 @@ def test_a_failure_after_its_fault_joins_the_finding_with_the_same_cause() -> No
     report = judge({EARLY: Outcome(RACE), LATE: Outcome(RACE)})
     assert [(finding.point, finding.similar) for finding in report.findings] == [(EARLY, [LATE])]
     assert "no fault" not in format_report(report, str)
+
+
+def test_a_finding_with_many_symptoms_has_a_short_id_that_accepts_no_further_one() -> None:
+    def fail(count: int) -> Outcome:
+        fields = [Difference("field", ref("App", "web"), f"spec.f{number}", "1", "2") for number in range(count)]
+        return Outcome(Failure("differs", 1, fields))
+
+    outcomes: Script = {EARLY: fail(40), LATE: fail(60)}
+    report = judge(outcomes)
+    (finding,) = report.findings
+    short = abbreviate(finding)
+    assert len(short) == 13 and f"ID:        {short}\n" in format_report(report, str)
+    for known in (short, finding.id):
+        for same in (outcomes, {EARLY: fail(40)}, {EARLY: fail(30), LATE: fail(60)}):
+            assert set(judge(same, accepted={known: ""}).results.values()) == {"accepted"}
+        assert judge({EARLY: fail(60), LATE: fail(61)}, accepted={known: ""}).results[LATE] == "failed"
 
 
 def test_a_failure_before_its_fault_is_not_blamed_on_it_and_marks_the_finding_as_a_race() -> None:
@@ -322,6 +338,19 @@ def test_only_an_explorations_own_results_are_overwritten(resume, tmp_path, name
     (tmp_path / name).write_text("another program's")
     with pytest.raises(SetupError, match=f"{name} was not written by an exploration"):
         resume(LearningPool({}), resumes=False)
+
+
+def test_resuming_keeps_the_results_of_an_earlier_release(resume, tmp_path) -> None:
+    first = resume(LearningPool({}), plan_only=True).points[0]
+    findings = resume(LearningPool({first: Outcome(RACE)})).findings
+    saved = json.loads((tmp_path / "checkpoint.json").read_text())
+    saved["inputs"]["Argosy's version"] = "that of 0.5.0"
+    del saved["inputs"]["created_by"], saved["effects"]
+    (tmp_path / "checkpoint.json").write_text(json.dumps(saved))
+    with pytest.raises(SetupError, match=r"have changed: nodes\. "):
+        resume(LearningPool({}), nodes=1)
+    report = resume(pool := LearningPool({}))
+    assert (pool.jobs, report.findings) == ([], findings) and "Another release" in report.notes[-1]
 
 
 def test_the_certificates_that_a_chart_generates_are_no_input(tmp_path) -> None:

@@ -98,7 +98,7 @@ def test_a_selection_includes_the_checks_that_it_depends_on(names: list[str], se
     assert [point.fault for point in points if point.is_injected] == ["crash", "stall"]
 
 
-def test_faults_take_turns_by_their_shares_after_the_suspicions() -> None:
+def test_faults_take_turns_by_their_shares_after_the_phase_without_faults() -> None:
     shares = {
         "crash": 20,
         "upgrade": 8,
@@ -111,7 +111,8 @@ def test_faults_take_turns_by_their_shares_after_the_suspicions() -> None:
     }
     points = [Point(fault, step) for fault in reversed(shares) for step in range(1, 30)]
     first, *others = (point.fault for point in order_points([*points, Point("denied", 1)], {}))
-    assert (first, others[0]) == ("denied", "crash")
+    assert (first, set(others[:58]), others[58]) == ("denied", {"update", "spec-change"}, "crash")
+    del others[:58], shares["update"], shares["spec-change"]
     assert {fault: others[: sum(shares.values())].count(fault) for fault in shares} == shares
 
 
