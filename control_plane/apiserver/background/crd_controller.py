@@ -22,6 +22,7 @@ from argosy.control_plane.apiserver.background.crd_status import CrdStatusWriter
 from argosy.control_plane.apiserver.pipeline.crd import names
 from argosy.control_plane.apiserver.pipeline.crd.conversion import WebhookConverterFactory
 from argosy.control_plane.apiserver.pipeline.crd.custom_codec import CustomResourceCodec
+from argosy.control_plane.apiserver.pipeline.crd.published_openapi import PublishedCrds
 from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion, compile_crd_versions
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
@@ -63,6 +64,7 @@ class CrdController:
         self._idle = asyncio.Event()
         self._served: dict[str, tuple[str, list[CrdVersion], CustomResourceCodec, ResourceCache]] = {}
         """By CRD name: a fingerprint of the CRD, and the versions, codec and cache built from it."""
+        self.published = PublishedCrds()
         self._watcher: CacheWatcher | None = None
         self._status = CrdStatusWriter(pipeline)
         self._cleanup = CrdFinalizer(pipeline, self._status)
@@ -85,10 +87,6 @@ class CrdController:
         startup.
         """
         await self._idle.wait()
-
-    def served_versions(self) -> list[CrdVersion]:
-        """Return every CRD version that this API server currently serves."""
-        return [version for _, versions, _, _ in self._served.values() for version in versions if version.served]
 
     async def run(self) -> None:
         """Watch CRDs and start, update or stop serving their custom resources, until cancelled."""
@@ -242,12 +240,14 @@ class CrdController:
         self._context.resources.put_custom_resource(
             stored, [_serve_version(version, cache, codec, listed) for version in versions if version.served]
         )
+        self.published.add(versions)
         self._served[name] = (mark, versions, codec, cache)
         log.info("serving a custom resource", name=name, versions=[v.kind.version for v in versions if v.served])
 
     def _forget_schemas(self, name: str) -> None:
-        current = self._served.get(name)
-        for version in current[1] if current is not None else ():
+        versions = self._served[name][1] if name in self._served else []
+        self.published.remove(versions)
+        for version in versions:
             self._context.schemas.remove(version.kind.group, version.kind.version, version.kind.kind)
 
     def _drop(self, name: str) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Final
 
 import orjson
@@ -12,7 +11,6 @@ from argosy import versions, yaml_io
 from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens
 from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
-from argosy.control_plane.apiserver.background.aggregation.merged_openapi import OpenApiDocuments
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import responses
 from argosy.control_plane.apiserver.edges.rest.health import HealthEndpoints
@@ -22,7 +20,10 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import (
     choose_media_type,
     negotiate_format,
 )
+from argosy.control_plane.apiserver.edges.rest.openapi_documents import OpenApiDocuments, document_response
 from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
+from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON, V2_PROTOBUF
+from argosy.control_plane.apiserver.types.openapi.pieces import Document
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
 from argosy.daemon import health_metrics, zpages
@@ -69,7 +70,7 @@ class NonResourceHandler:
     def __init__(
         self,
         discovery: MergedDiscovery,
-        openapi: Callable[[], OpenApiDocuments],
+        openapi: OpenApiDocuments,
         tokens: ServiceAccountTokens | None,
         metrics: ApiServerMetrics,
         health: HealthEndpoints,
@@ -106,7 +107,7 @@ class NonResourceHandler:
         if parts[0] in ("api", "apis"):
             return self._discover(http, parts)
         if parts[0] == "openapi":
-            return self._openapi_document(http, parts)
+            return await self._openapi_document(http, parts)
         if path == "/metrics":
             return responses.bytes_response(http, self._metrics.render(), 200, self._metrics.content_type)
         if path == health_metrics.SLI_METRICS_PATH:
@@ -164,34 +165,30 @@ class NonResourceHandler:
             raise path_not_found_error()
         return _document(http, found, wanted.media_type)
 
-    def _openapi_document(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
-        documents = self._openapi()
+    async def _openapi_document(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
+        documents = self._openapi
         accept = http.headers.get("Accept", "")
         if parts[1:] == ["v2"]:
             media = choose_media_type(accept, (responses.JSON_MEDIA_TYPE, *OPENAPI_V2_PROTOBUF_ACCEPTED))
             if media is None:
                 return web.Response(status=406)
             if media == responses.JSON_MEDIA_TYPE:
-                return _with_etag(http, documents.v2_json(), responses.JSON_MEDIA_TYPE)
-            return _with_etag(http, documents.v2_protobuf(), OPENAPI_V2_PROTOBUF)
+                return _with_etag(http, await documents.v2_document(V2_JSON), responses.JSON_MEDIA_TYPE)
+            return _with_etag(http, await documents.v2_document(V2_PROTOBUF), OPENAPI_V2_PROTOBUF)
         if parts[1:] == ["v3"]:
-            return responses.bytes_response(http, documents.v3_root())
-        if len(parts) > 2 and parts[1] == "v3":
-            try:
-                body, etag = documents.v3_document("/".join(parts[2:]))
-            except KeyError:
-                return responses.text_response(http, "404 page not found\n", 404)
-            tag = etag if etag.startswith('"') else f'"{etag}"'
+            return responses.bytes_response(http, await documents.v3_root())
+        if parts[1:2] == ["v3"] and (found := await documents.v3_document("/".join(parts[2:]))) is not None:
+            document, right = found
+            tag = f'"{right}"'
             if http.headers.get("If-None-Match") == tag:
                 return web.Response(status=304, headers={"ETag": tag})
             headers = {"ETag": tag, "Vary": "Accept"}
             requested_hash = http.query.get("hash", "").strip('"').upper()
-            right = tag.strip('"').upper()
             if requested_hash and requested_hash != right:
                 return web.Response(status=301, headers={"Location": f"{http.path}?hash={right}"})
             if requested_hash:
                 headers["Cache-Control"] = "public, immutable"
-            return responses.bytes_response(http, body, 200, responses.JSON_MEDIA_TYPE, headers)
+            return document_response(http, document, responses.JSON_MEDIA_TYPE, headers)
         return responses.text_response(http, "404 page not found\n", 404)
 
     def _openid(self) -> dict[str, object]:
@@ -219,10 +216,8 @@ def _as_media(content: bytes, media: str) -> bytes:
     return encode(orjson.loads(content)) if media == PROTOBUF else content
 
 
-def _with_etag(http: web.BaseRequest, body: bytes, media: str) -> web.StreamResponse:
-    import hashlib
-
-    etag = '"' + hashlib.sha256(body).hexdigest().upper() + '"'
+def _with_etag(http: web.BaseRequest, document: Document, media: str) -> web.StreamResponse:
+    etag = f'"{document.hash}"'
     if http.headers.get("If-None-Match") == etag:
         return web.Response(status=304, headers={"ETag": etag})
-    return responses.bytes_response(http, body, 200, media, {"ETag": etag, "Vary": "Accept"})
+    return document_response(http, document, media, {"ETag": etag, "Vary": "Accept"})

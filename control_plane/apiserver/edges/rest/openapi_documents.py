@@ -1,100 +1,84 @@
-"""Builds the OpenAPI documents lazily, because they are large and many clusters never request them.
+"""Joins the OpenAPI documents of built-in kinds, custom resources and aggregated servers, and serves them.
 
-Documents of built-in kinds are built once. Those of custom resources are rebuilt after a CRD is added, changed or
-removed. OpenAPI v3 has one document per group version, so the two sets stay separate, whereas v2 is a single document
-with everything.
+Nothing is built before it is requested, because the documents are large and many clusters never request them. Each
+source keeps its encoded sections, so a change to one CRD encodes only that CRD again. OpenAPI v3 has one document per
+group version, and those of aggregated APIs are fetched from their servers. OpenAPI v2 is a single document, in which
+local definitions win conflicts (k8s.io/kube-aggregator `pkg/controllers/openapi/aggregator`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import asyncio
+from collections import defaultdict
 
 import orjson
+from aiohttp import web
 
-from argosy.control_plane.apiserver.pipeline.crd.custom_openapi import CrdOpenApiCatalog, openapi_fingerprint
-from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion
-from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.control_plane.apiserver.types.openapi import OpenApiDocuments
-from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
-from argosy.kinds.kind import Kind
-
-
-class LazyOpenApi:
-    """Builds the API server's OpenAPI documents on first use, and rebuilds those of custom resources when CRDs
-    change.
-    """
-
-    def __init__(
-        self,
-        kinds: Sequence[Kind],
-        catalog: DefinitionCatalog,
-        resources: ResourceRegistry,
-        custom: Callable[[], Sequence[CrdVersion]],
-    ) -> None:
-        self._kinds = tuple(kinds)
-        self._catalog = catalog
-        self._resources = resources
-        self._custom = custom
-        self._builtin: OpenApiDocuments | None = None
-        self._combined: CombinedOpenApi | None = None
-        self._generation = -1
-
-    def current_documents(self) -> CombinedOpenApi:
-        """Return the OpenAPI documents of the kinds served now, rebuilding those of custom resources if they
-        changed.
-        """
-        if self._builtin is None:
-            self._builtin = OpenApiDocuments(self._kinds, self._catalog)
-        if self._combined is None or self._generation != self._resources.generation:
-            self._generation = self._resources.generation
-            self._combined = CombinedOpenApi(self._builtin, self._kinds, self._catalog, self._custom())
-        return self._combined
+from argosy.control_plane.apiserver.background.aggregation.remote_openapi import RemoteOpenApi
+from argosy.control_plane.apiserver.edges.rest import responses
+from argosy.control_plane.apiserver.edges.rest.backpressure import PacedResponse
+from argosy.control_plane.apiserver.pipeline.crd.published_openapi import PublishedCrds, PublishedGroupVersion
+from argosy.control_plane.apiserver.types.openapi import BuiltinOpenApi
+from argosy.control_plane.apiserver.types.openapi.formats import V3_JSON, OpenApiFormat, Section, merge_sections
+from argosy.control_plane.apiserver.types.openapi.pieces import Document
 
 
-class CombinedOpenApi:
-    """The OpenAPI documents of the built-in kinds together with a fixed set of custom resources."""
+class OpenApiDocuments:
+    """The OpenAPI documents of all APIs that this server serves or proxies."""
 
-    def __init__(
-        self,
-        builtin: OpenApiDocuments,
-        kinds: tuple[Kind, ...],
-        catalog: DefinitionCatalog,
-        versions: Sequence[CrdVersion],
-    ) -> None:
+    def __init__(self, builtin: BuiltinOpenApi, custom: PublishedCrds, remote: RemoteOpenApi) -> None:
         self._builtin = builtin
-        self._kinds = kinds
-        self._catalog = catalog
-        self._custom: OpenApiDocuments | None = None
-        self._everything: OpenApiDocuments | None = None
-        if versions:
-            custom = [version.kind for version in versions]
-            mark = openapi_fingerprint(versions)
-            self._custom = OpenApiDocuments(custom, CrdOpenApiCatalog(catalog, versions, openapi_v2=False), mark)
-            self._everything = OpenApiDocuments(
-                (*kinds, *custom), CrdOpenApiCatalog(catalog, versions, openapi_v2=True), mark
-            )
+        self._custom = custom
+        self._remote = remote
+        self._v2: dict[OpenApiFormat, tuple[object, Document]] = {}
+        """The last v2 document in each format, with the state of the sources from which it was joined."""
+        self._locks: defaultdict[OpenApiFormat, asyncio.Lock] = defaultdict(asyncio.Lock)
+        """Concurrent requests wait for one build instead of repeating it."""
 
-    def v3_root(self) -> bytes:
+    async def v3_root(self) -> bytes:
         """Return the JSON of /openapi/v3, the index of the documents of all group versions."""
-        if self._custom is None:
-            return self._builtin.v3_root()
-        paths = orjson.loads(self._builtin.v3_root())["paths"] | orjson.loads(self._custom.v3_root())["paths"]
-        return orjson.dumps({"paths": {path: paths[path] for path in sorted(paths)}})
+        hashes = dict(self._builtin.v3_hashes)
+        for path, published in list(self._custom.group_versions.items()):
+            hashes[path] = await published.hash(self._builtin)
+        urls = {path: f"/openapi/v3/{path}?hash={digest}" for path, digest in hashes.items()} | self._remote.v3_urls()
+        return orjson.dumps({"paths": {path: {"serverRelativeURL": urls[path]} for path in sorted(urls)}})
 
-    def v3_document(self, path: str) -> tuple[bytes, str]:
-        """Return the v3 document of a group version and its ETag. Raises KeyError if the path is unknown."""
-        if self._custom is not None and self._custom.has_group_version(path):
-            return self._custom.v3_document(path)
-        return self._builtin.v3_document(path)
+    async def v3_document(self, path: str) -> tuple[Document, str] | None:
+        """Return the v3 document at a local path, such as `apis/apps/v1`, and its hash, or None if there is none."""
+        async with self._locks[V3_JSON]:
+            if (published := self._custom.group_versions.get(path)) is not None:
+                return await published.v3_document(self._builtin), await published.hash(self._builtin)
+            if path in self._builtin.v3_hashes:
+                return await self._builtin.v3_document(path), self._builtin.v3_hashes[path]
+            return None
 
-    def v2_json(self) -> bytes:
-        """Return the OpenAPI v2 document of the built-in and custom resources, encoded as JSON."""
-        return (self._everything or self._builtin).v2_json()
+    async def v2_document(self, form: OpenApiFormat) -> Document:
+        """Return the v2 document of all APIs."""
+        async with self._locks[form]:
+            state = (self._custom.generation, self._remote.state)
+            if form not in self._v2 or self._v2[form][0] != state:
+                self._v2[form] = state, await self._join_v2(form, dict(self._custom.group_versions))
+            return self._v2[form][1]
 
-    def v2_protobuf(self) -> bytes:
-        """Return the OpenAPI v2 document of the built-in and custom resources, encoded as protobuf."""
-        return (self._everything or self._builtin).v2_protobuf()
+    async def _join_v2(self, form: OpenApiFormat, custom: dict[str, PublishedGroupVersion]) -> Document:
+        builtin = self._builtin
+        remote = await self._remote.v2_section(form)
+        sections = [Section(definitions=remote.definitions), await builtin.v2_definitions(form)]
+        for path in sorted({*builtin.paths, *custom}):
+            if path in builtin.paths:
+                sections.append(await builtin.path_items(form, path))
+            if path in custom:
+                sections += await custom[path].sections(builtin, form)
+        return form.join(builtin.release, merge_sections([*sections, Section(remote.paths)]))
 
-    def v2_hash(self) -> str:
-        """Return a hash that identifies the content of the OpenAPI v2 document."""
-        return (self._everything or self._builtin).v2_hash()
+
+def document_response(
+    http: web.BaseRequest, document: Document, media_type: str, headers: dict[str, str]
+) -> web.StreamResponse:
+    """Return a response with the document. A large one is compressed if the client accepts gzip."""
+    if document.size_bytes < responses.GZIP_THRESHOLD_BYTES:
+        return responses.bytes_response(http, b"".join(document.plain_parts()), 200, media_type, headers)
+    given = responses.build_headers(media_type, headers, ())
+    is_compressed = responses.negotiate_gzip(http, given)
+    given["Content-Length"] = str(sum(map(len, document.gzip_parts)) if is_compressed else document.size_bytes)
+    return PacedResponse(document.gzip_parts if is_compressed else document.plain_parts(), given)

@@ -11,20 +11,21 @@ from aiohttp import web
 from argosy.base.ip_families import join_host_port
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
-from argosy.control_plane.apiserver.background.aggregation.merged_openapi import MergedOpenApi
+from argosy.control_plane.apiserver.background.aggregation.remote_openapi import RemoteOpenApi
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import decryption_health
 from argosy.control_plane.apiserver.edges.rest.app import RestServer, build_server_tls_context
 from argosy.control_plane.apiserver.edges.rest.health import HealthEndpoints
 from argosy.control_plane.apiserver.edges.rest.http2 import GrpcServices
 from argosy.control_plane.apiserver.edges.rest.non_resource_urls import NonResourceHandler
-from argosy.control_plane.apiserver.edges.rest.openapi_documents import LazyOpenApi
+from argosy.control_plane.apiserver.edges.rest.openapi_documents import OpenApiDocuments
 from argosy.control_plane.apiserver.edges.rest.proxying.aggregated_requests import AggregatedApiProxy
 from argosy.control_plane.apiserver.edges.rest.streaming_subresources import StreamingSubresources
 from argosy.control_plane.apiserver.edges.rpc.api import GrpcApi
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.request import User
+from argosy.control_plane.apiserver.types.openapi import BuiltinOpenApi
 from argosy.host import Host
 from argosy.wire import floating_ip
 
@@ -52,11 +53,9 @@ async def start_rest_server(
         lambda: parts.healthy,
         aggregation.progress,
     )
-    documents = LazyOpenApi(parts.kinds, parts.catalog, parts.resources, parts.crd_controller.served_versions)
-    openapi = MergedOpenApi(documents.current_documents, aggregation.services, aggregation.documents)
-    endpoints = NonResourceHandler(
-        discovery, lambda: openapi, parts.tokens, parts.metrics, health, config, host.clock
-    )
+    remote = RemoteOpenApi(aggregation.services, aggregation.documents)
+    openapi = OpenApiDocuments(BuiltinOpenApi(parts.kinds, parts.catalog), parts.crd_controller.published, remote)
+    endpoints = NonResourceHandler(discovery, openapi, parts.tokens, parts.metrics, health, config, host.clock)
     streams: Callable[[web.BaseRequest, ApiPath, User], Awaitable[web.StreamResponse]] = StreamingSubresources(
         parts, config
     ).handle

@@ -1,4 +1,4 @@
-"""Build the OpenAPI definitions of custom resources, in a catalog that extends the built-in one.
+"""Build the OpenAPI definitions of custom resources from their CRDs' schemas.
 
 OpenAPI v2 omits whatever it cannot express. Upstream: apiextensions-apiserver `pkg/controller/openapi/builder` and
 `pkg/controller/openapi/v2`.
@@ -6,59 +6,20 @@ OpenAPI v2 omits whatever it cannot express. Upstream: apiextensions-apiserver `
 
 from __future__ import annotations
 
-import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any, Final
 
-import orjson
-
 from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion
-from argosy.control_plane.apiserver.types.schema.catalog import (
-    GVK_EXTENSION,
-    META_V1_PREFIX,
-    DefinitionCatalog,
-    reachable_definitions,
-)
+from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, META_V1_PREFIX
 from argosy.control_plane.apiserver.types.schema.structural.structure import META_FIELDS
 from argosy.objects.types import JsonObject
 
+REFERENCED_DEFINITIONS: Final = (META_V1_PREFIX + "ObjectMeta", META_V1_PREFIX + "ListMeta")
+"""The built-in definitions that those of custom resources refer to."""
 _API_VERSION: Final = "APIVersion defines the version of the schema of this object, as GROUP/VERSION."
 _KIND: Final = "The kind of this object, in CamelCase. Cannot be updated."
 _METADATA: Final = "Standard object's metadata."
 _NOT_IN_V2: Final = ("anyOf", "oneOf", "allOf", "not", "default", "nullable", "example", "externalDocs")
-
-
-class CrdOpenApiCatalog(DefinitionCatalog):
-    """A catalog of OpenAPI definitions that extends the built-in catalog with the definitions of custom resources."""
-
-    def __init__(self, base: DefinitionCatalog, versions: Sequence[CrdVersion], *, openapi_v2: bool) -> None:
-        """Combine the OpenAPI definitions in `base` with new ones built from the CRD `versions`.
-
-        If `openapi_v2` is set, the new definitions are reduced to what OpenAPI v2 can express.
-        """
-        self.custom = build_definitions(versions, openapi_v2=openapi_v2)
-        super().__init__({**base.definitions, **self.custom}, base.version)
-        self._base = base
-
-    def with_descriptions(self, names: Iterable[str] | None = None) -> dict[str, JsonObject]:
-        """Return the named OpenAPI definitions, or all of them, including their descriptions."""
-        wanted = set(self.definitions if names is None else names)
-        own = {name: self.custom[name] for name in wanted if name in self.custom}
-        return self._base.with_descriptions(wanted - set(own)) | own
-
-    def reachable_names(self, roots: Iterable[str]) -> set[str]:
-        """Return the names of the definitions that are reachable from `roots` through $ref, including the roots."""
-        return reachable_definitions(self.definitions, roots)
-
-
-def openapi_fingerprint(versions: Sequence[CrdVersion]) -> bytes:
-    """Return a hash of everything that the OpenAPI documents publish about these versions."""
-    digest = hashlib.sha256()
-    for version in versions:
-        kind = version.kind
-        digest.update(repr((kind.group, kind.version, kind.kind, kind.plural, kind.list_kind)).encode())
-        digest.update(orjson.dumps(version.schema_node.schema))
-    return digest.digest()
 
 
 def definition_name(group: str, version: str, kind: str) -> str:

@@ -1,4 +1,4 @@
-"""Builds the OpenAPI documents on first request and caches them as bytes.
+"""Builds the OpenAPI paths and definitions of the built-in kinds on first request, and keeps them encoded.
 
 Clients cache a v3 document forever under the hash in the v3 root. So that the document need not be built first, the
 hash covers its inputs instead: the version of the definitions, the kinds, and the source code that builds both.
@@ -6,141 +6,132 @@ hash covers its inputs instead: the version of the definitions, the kinds, and t
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from pathlib import Path
 
-import orjson
-
 from argosy.api_types import tables
-from argosy.control_plane.apiserver.types.openapi import field_values, gnostic, non_resource_operations, v2, v3
+from argosy.control_plane.apiserver.types.openapi import non_resource_operations
+from argosy.control_plane.apiserver.types.openapi.formats import V3_JSON, OpenApiFormat, Section, merge_sections
 from argosy.control_plane.apiserver.types.openapi.operations import (
     group_version_path,
     group_versions,
     resource_operations,
 )
 from argosy.control_plane.apiserver.types.openapi.path_operation import PathOperation, definition_name
+from argosy.control_plane.apiserver.types.openapi.pieces import Document, Piece, compress_in_slices
 from argosy.control_plane.apiserver.types.schema import catalog as catalog_module
-from argosy.control_plane.apiserver.types.schema.catalog import CORE_DEFINITIONS, DefinitionCatalog
+from argosy.control_plane.apiserver.types.schema.catalog import CORE_DEFINITIONS, DefinitionCatalog, GroupVersionKind
 from argosy.kinds.kind import Kind
-from argosy.objects.types import JsonObject
 
 V2_PROTOBUF_CONTENT_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
-"""The content type of `v2_protobuf`. Clients request it with an @ before the version."""
+"""The content type of v2 in protobuf. Clients request it with an @ before the version."""
 
 
-class OpenApiDocuments:
-    """The OpenAPI documents for a fixed set of kinds."""
+class BuiltinOpenApi:
+    """The OpenAPI sections and v3 documents of a fixed set of kinds. Other tasks run while one is being built."""
 
-    def __init__(self, kinds: Sequence[Kind], catalog: DefinitionCatalog, extra_hash_input: bytes = b"") -> None:
-        """Index the kinds by group version. The OpenAPI documents themselves are built on first request.
-
-        `extra_hash_input` is additional data, such as CRD schemas, whose changes must change the documents' hashes.
-        """
+    def __init__(self, kinds: Sequence[Kind], catalog: DefinitionCatalog) -> None:
         self._kinds = kinds
         self._catalog = catalog
-        self._release = catalog.release
-        self._groups = {
-            group_version_path(group, version): (group, version) for group, version in group_versions(kinds)
-        }
-        built_in = group_versions(kind for kind in kinds if not kind.custom)
-        others = non_resource_operations.server_operations(built_in) if built_in else ()
-        self._others = {operation.path.strip("/"): operation for operation in others}
-        self._paths = sorted({*self._groups, *self._others})
-        self._seed = self._fingerprint() + extra_hash_input
-        self._root = b""
-        self._v3: dict[str, bytes] = {}
-        self._v2_json = b""
-        self._v2_protobuf = b""
+        self.release = catalog.release
+        self._path_items: dict[tuple[OpenApiFormat, str], Section] = {}
+        self._definitions: defaultdict[OpenApiFormat, dict[str, Piece]] = defaultdict(dict)
+        self._v2_definitions: dict[OpenApiFormat, Section] = {}
+        self._v3: dict[str, Document] = {}
 
-    def has_group_version(self, path: str) -> bool:
-        """Return whether there is an OpenAPI v3 document for `path`, which names a group version, such as
-        `apis/apps/v1`.
-        """
-        return path in self._groups
+    @cached_property
+    def _groups(self) -> Mapping[str, tuple[str, str]]:
+        return {group_version_path(*pair): pair for pair in group_versions(self._kinds)}
 
-    def v3_root(self) -> bytes:
-        """Return the body of `/openapi/v3`, which lists each group version's URL with its hash."""
-        if not self._root:
-            paths = {
-                path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={self._hash(path)}"} for path in self._paths
-            }
-            self._root = orjson.dumps({"paths": paths})
-        return self._root
+    @cached_property
+    def _others(self) -> Mapping[str, PathOperation]:
+        operations = non_resource_operations.server_operations(self._groups.values())
+        return {operation.path.strip("/"): operation for operation in operations}
 
-    def v3_document(self, path: str) -> tuple[bytes, str]:
-        """Return (body, hash) of `/openapi/v3/{path}`, for a path such as `api/v1`.
+    @cached_property
+    def paths(self) -> frozenset[str]:
+        """The paths that have a v3 document, such as `apis/apps/v1` and `version`."""
+        return frozenset({*self._groups, *self._others})
 
-        Raises KeyError if it is unknown.
-        """
-        body = self._v3.get(path)
-        if body is None:
-            found = self._operations(path)
-            body = orjson.dumps(v3.build_document(self._catalog, found, self._definitions(found), self._release))
-            self._v3[path] = body
-        return body, self._hash(path)
+    @cached_property
+    def v3_hashes(self) -> Mapping[str, str]:
+        """The hash of each v3 document, by its path."""
+        return {path: self.hash_with(path.encode()) for path in self.paths}
 
-    def v2_json(self) -> bytes:
-        """Return the body of `/openapi/v2` in JSON."""
-        if not self._v2_json:
-            self._v2_json = orjson.dumps(self._v2())
-        return self._v2_json
+    def hash_with(self, data: bytes) -> str:
+        """Return the hash of a document that depends on `data` and on the built-in definitions."""
+        return hashlib.sha256(self._fingerprint + data).hexdigest().upper()
 
-    def v2_protobuf(self) -> bytes:
-        """Return the body of `/openapi/v2` in protobuf."""
-        if not self._v2_protobuf:
-            self._v2_protobuf = gnostic.encode(self._v2())
-        return self._v2_protobuf
+    def definition_name(self, gvk: GroupVersionKind) -> str | None:
+        """Return the name of a built-in kind's definition, or None if there is none."""
+        return definition_name(self._catalog, gvk)
 
-    def v2_hash(self) -> str:
-        """Return the hash for the ETag of both v2 encodings."""
-        return self._hash("v2")
+    async def v3_document(self, path: str) -> Document:
+        """Return `/openapi/v3/{path}`. Raises KeyError unless the path is one of `paths`."""
+        if path not in self._v3:
+            sections = (
+                await self.path_items(V3_JSON, path),
+                await self.definitions_for(V3_JSON, self._operations(path)),
+            )
+            self._v3[path] = V3_JSON.join(self.release, merge_sections(sections))
+        return self._v3[path]
 
-    def _v2(self) -> JsonObject:
-        found = [operation for path in self._paths for operation in self._operations(path)]
-        return v2.build_document(self._catalog, found, self._definitions(found, CORE_DEFINITIONS), self._release)
+    async def path_items(self, form: OpenApiFormat, path: str) -> Section:
+        """Return the path items that belong to one of `paths`."""
+        if (form, path) not in self._path_items:
+            entries = form.encode_operations(self.definition_name, self._operations(path))
+            self._path_items[form, path] = Section(await compress_in_slices(entries))
+        return self._path_items[form, path]
+
+    async def v2_definitions(self, form: OpenApiFormat) -> Section:
+        """Return the definitions of the v2 document, which include all that custom resources refer to."""
+        if form not in self._v2_definitions:
+            operations: list[PathOperation] = []
+            for path in sorted(self.paths):
+                operations += self._operations(path)
+                await asyncio.sleep(0)
+            self._v2_definitions[form] = await self.definitions_for(form, operations, CORE_DEFINITIONS)
+        return self._v2_definitions[form]
+
+    async def definitions_for(
+        self, form: OpenApiFormat, operations: Sequence[PathOperation], extra_names: Iterable[str] = ()
+    ) -> Section:
+        """Return the definitions that are reachable from these operations and from the names in `extra_names`."""
+        used = {gvk for each in operations for gvk in (each.gvk, each.request_gvk, each.response_gvk) if gvk}
+        roots = {name for gvk in used if (name := self.definition_name(gvk)) is not None}
+        names = self._catalog.reachable_names({*roots, *extra_names})
+        encoded = self._definitions[form]
+        if missing := sorted(names.difference(encoded)):
+            encoded |= await compress_in_slices(form.encode_definitions(self._catalog.iter_described(missing)))
+        return Section(definitions={name: encoded[name] for name in names})
 
     def _operations(self, path: str) -> list[PathOperation]:
-        """Return the operations of the OpenAPI v3 document at `path`, such as `apis/apps/v1`.
-
-        Raises KeyError if there is no such document.
-        """
         if path not in self._groups:
             return [self._others[path]]
         discovery = [self._others[path]] if path in self._others else []
         return [*discovery, *resource_operations(self._kinds, *self._groups[path])]
 
-    def _definitions(self, found: Sequence[PathOperation], extra_names: Sequence[str] = ()) -> dict[str, JsonObject]:
-        """Return the definitions that are reachable from these operations and from the names in `extra_names`."""
-        used = {
-            gvk
-            for operation in found
-            for gvk in (operation.gvk, operation.request_gvk, operation.response_gvk)
-            if gvk
-        }
-        roots = {name for gvk in used if (name := definition_name(self._catalog, gvk)) is not None}
-        definitions = self._catalog.with_descriptions(self._catalog.reachable_names({*roots, *extra_names}))
-        return field_values.with_enums({name: definitions[name] for name in sorted(definitions)})
-
-    def _hash(self, path: str) -> str:
-        return hashlib.sha256(self._seed + path.encode()).hexdigest().upper()
-
+    @cached_property
     def _fingerprint(self) -> bytes:
         digest = hashlib.sha256()
-        digest.update(f"{self._catalog.version} {self._release}".encode())
+        digest.update(f"{self._catalog.version} {self.release}".encode())
         for kind in self._kinds:
-            versions = [(v.group, v.version) for v in kind.other_versions]
-            digest.update(
-                repr(
-                    (kind.group, kind.version, kind.kind, kind.plural, kind.namespaced, kind.verbs, versions)
-                ).encode()
-            )
-            digest.update(
-                repr([(s.name, s.group, s.version, s.kind, s.verbs) for s in kind.served_subresources]).encode()
-            )
+            digest.update(describe_kind(kind))
         # The definitions depend on the schema package and the API type tables, so hash their sources too.
         for source in (__file__, catalog_module.__file__, tables.__file__):
             pattern = "**/*.py" if source == tables.__file__ else "*.py"
             for file in sorted(Path(source).parent.glob(pattern)):
                 digest.update(file.read_bytes())
         return digest.digest()
+
+
+def describe_kind(kind: Kind) -> bytes:
+    """Return what a kind's paths depend on, as input for a hash."""
+    versions = [(each.group, each.version) for each in kind.other_versions]
+    subresources = [(sub.name, sub.group, sub.version, sub.kind, sub.verbs) for sub in kind.served_subresources]
+    names = (kind.group, kind.version, kind.kind, kind.list_kind, kind.plural)
+    return repr((names, kind.namespaced, kind.verbs, versions, subresources)).encode()

@@ -179,22 +179,17 @@ FIELD_DEFAULTS: Final[dict[str, object]] = {
 _BUILT_IN: Final = ("io.k8s.api.", "io.k8s.apiextensions-apiserver.")
 
 
-def with_enums(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
-    """Return the OpenAPI definitions with an `enum` list added to each field that has a known set of values."""
-    return {
-        name: _annotate_definition(name, definition, "enum", FIELD_ENUMS) for name, definition in definitions.items()
-    }
+def with_enums(name: str, definition: JsonObject) -> JsonObject:
+    """Return the OpenAPI definition with an `enum` list added to each field that has a known set of values."""
+    return _annotate_definition(name, definition, "enum", FIELD_ENUMS)
 
 
-def with_defaults(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
-    """Return the OpenAPI definitions with a `default` added to each field that has a known default value.
+def with_defaults(name: str, definition: JsonObject) -> JsonObject:
+    """Return the OpenAPI definition with a `default` added to each field that has a known default value.
 
     As upstream, only the OpenAPI v3 documents include defaults.
     """
-    return {
-        name: _annotate_definition(name, definition, "default", FIELD_DEFAULTS)
-        for name, definition in definitions.items()
-    }
+    return _annotate_definition(name, definition, "default", FIELD_DEFAULTS)
 
 
 def _annotate_definition(name: str, definition: JsonObject, keyword: str, table: Mapping[str, object]) -> JsonObject:

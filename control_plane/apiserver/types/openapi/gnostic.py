@@ -11,26 +11,34 @@ from typing import Any
 
 import orjson
 
-from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint, length_delimited
+from argosy.control_plane.apiserver.types.protobuf.wire import (
+    LENGTH_DELIMITED,
+    encode_tag,
+    encode_varint,
+    length_delimited,
+)
 from argosy.objects.types import JsonObject
 
 _METHODS = {"get": 2, "put": 3, "post": 4, "delete": 5, "options": 6, "head": 7, "patch": 8}
 
 
-def encode(document: JsonObject) -> bytes:
-    """Encode a v2 document as `application/com.github.proto-openapi.spec.v2.v1.0+protobuf`."""
+def encode_path(path: str, item: JsonObject) -> bytes:
+    """Encode one entry of the document's Paths message."""
+    return length_delimited(2, _text(1, path) + length_delimited(2, _path_item(item)))
+
+
+def encode_definition(name: str, schema: JsonObject) -> bytes:
+    """Encode one entry of the document's Definitions message."""
+    return length_delimited(1, _text(1, name) + length_delimited(2, _schema(schema)))
+
+
+def encode_openings(document: JsonObject, paths_bytes: int, definitions_bytes: int) -> tuple[bytes, bytes]:
+    """Return what precedes a document's encoded paths and what precedes its definitions, given their sizes."""
     info = _text(1, document["info"]["title"]) + _text(2, document["info"]["version"])
-    paths = [_text(1, path) + length_delimited(2, _path_item(item)) for path, item in document["paths"].items()]
-    schemas = [
-        _text(1, name) + length_delimited(2, _schema(schema)) for name, schema in document["definitions"].items()
-    ]
-    return b"".join(
-        (
-            _text(1, document["swagger"]),
-            length_delimited(2, info),
-            length_delimited(8, b"".join(length_delimited(2, entry) for entry in paths)),
-            length_delimited(9, b"".join(length_delimited(1, entry) for entry in schemas)),
-        )
+    start = _text(1, document["swagger"]) + length_delimited(2, info)
+    return (
+        start + encode_tag(8, LENGTH_DELIMITED) + encode_varint(paths_bytes),
+        encode_tag(9, LENGTH_DELIMITED) + encode_varint(definitions_bytes),
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
@@ -26,6 +26,8 @@ _CODES: Final = {"post": (200, 201, 202), "put": (200, 201), "patch": (200, 201)
 
 Parameter = tuple[str, str]
 """A parameter's name and location, which is "path" or "query"."""
+DefinitionLookup = Callable[[GroupVersionKind], str | None]
+"""Returns the name of a kind's definition, or None if it has none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,9 +92,9 @@ def definition_name(catalog: DefinitionCatalog, gvk: GroupVersionKind) -> str | 
     return name if name in catalog.definitions else None
 
 
-def body_schema(catalog: DefinitionCatalog, gvk: GroupVersionKind | None, ref_prefix: str) -> JsonObject:
+def body_schema(lookup: DefinitionLookup, gvk: GroupVersionKind | None, ref_prefix: str) -> JsonObject:
     """Return the schema of a request or response body. `ref_prefix` is the prefix for references to definitions."""
     if gvk is None:
         return {"type": "string"}
-    name = definition_name(catalog, gvk)
+    name = lookup(gvk)
     return {"type": "object"} if name is None else {"$ref": ref_prefix + name}

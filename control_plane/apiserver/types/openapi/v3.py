@@ -5,11 +5,12 @@ They contain no empty lists, which Go clients would drop when they encode a docu
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from argosy.control_plane.apiserver.types.openapi import field_values, parameters
 from argosy.control_plane.apiserver.types.openapi.path_operation import (
+    DefinitionLookup,
     Parameter,
     PathOperation,
     body_schema,
@@ -18,7 +19,6 @@ from argosy.control_plane.apiserver.types.openapi.path_operation import (
 from argosy.control_plane.apiserver.types.schema.catalog import (
     INT_OR_STRING_DEFINITION,
     QUANTITY_DEFINITION,
-    DefinitionCatalog,
     ref_name,
 )
 from argosy.objects.types import JsonObject
@@ -26,24 +26,20 @@ from argosy.objects.types import JsonObject
 _SCHEMAS: Final = "#/components/schemas/"
 
 
-def build_document(
-    catalog: DefinitionCatalog,
-    operations: Sequence[PathOperation],
-    definitions: Mapping[str, JsonObject],
-    release: str,
-) -> JsonObject:
-    """Return the v3 document of one group version."""
-    paths: dict[str, JsonObject] = {}
+def path_items(lookup: DefinitionLookup, operations: Sequence[PathOperation]) -> Iterator[tuple[str, JsonObject]]:
+    """Yield each path of the operations with its v3 path item."""
     for path, shared, some in group_by_path(operations):
-        paths[path] = {operation.method: _operation(catalog, operation, shared) for operation in some}
-        paths[path] |= _parameters(shared)
-    schemas = {name: _component(name, definition) for name, definition in definitions.items()}
+        yield path, {each.method: _operation(lookup, each, shared) for each in some} | _parameters(shared)
+
+
+def build_document(paths: object, schemas: object | None, release: str) -> JsonObject:
+    """Return the v3 document of one group version."""
     return {
         "openapi": "3.0.0",
         "info": {"title": "Kubernetes", "version": f"v{release}.0"},
         "paths": paths,
         "components": {
-            **({"schemas": field_values.with_defaults(schemas)} if schemas else {}),
+            **({"schemas": schemas} if schemas is not None else {}),
             "securitySchemes": {"BearerToken": {"type": "apiKey", "name": "authorization", "in": "header"}},
         },
     }
@@ -58,27 +54,27 @@ def _content(media: Sequence[str], schema: JsonObject) -> JsonObject:
     return {"content": {name: {"schema": schema} for name in media}}
 
 
-def _operation(catalog: DefinitionCatalog, operation: PathOperation, shared: set[Parameter]) -> JsonObject:
+def _operation(lookup: DefinitionLookup, operation: PathOperation, shared: set[Parameter]) -> JsonObject:
     result = {
         **operation.common_fields(),
         **_parameters(operation.parameters - shared),
         "responses": operation.responses(
-            _content(operation.produces, body_schema(catalog, operation.response_gvk, _SCHEMAS))
+            _content(operation.produces, body_schema(lookup, operation.response_gvk, _SCHEMAS))
         ),
     }
     if operation.request_gvk is not None:
-        body = _content(operation.consumes, body_schema(catalog, operation.request_gvk, _SCHEMAS))
+        body = _content(operation.consumes, body_schema(lookup, operation.request_gvk, _SCHEMAS))
         result["requestBody"] = body if operation.method == "delete" else {**body, "required": True}
     return result
 
 
-def _component(name: str, definition: JsonObject) -> JsonObject:
+def component(name: str, definition: JsonObject) -> JsonObject:
+    """Return a v2 definition as a v3 schema."""
     if name == INT_OR_STRING_DEFINITION:
         return {"oneOf": [{"type": "integer"}, {"type": "string"}]} | _without_type(definition)
     if name == QUANTITY_DEFINITION:
         return {"oneOf": [{"type": "string"}, {"type": "number"}]} | _without_type(definition)
-    schema: JsonObject = convert_v2_schema(definition)
-    return schema
+    return field_values.with_defaults(name, convert_v2_schema(definition))
 
 
 def _without_type(definition: JsonObject) -> JsonObject:

@@ -5,7 +5,7 @@ It holds them without descriptions, which only the OpenAPI documents need and wh
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
@@ -69,8 +69,12 @@ class DefinitionCatalog:
 
     def with_descriptions(self, names: Iterable[str] | None = None) -> dict[str, JsonObject]:
         """Return the named definitions, or all of the catalog, with their descriptions."""
+        return dict(self.iter_described(self.definitions if names is None else names))
+
+    def iter_described(self, names: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
+        """Iterate over (name, definition with descriptions), building each only when it is reached."""
         source = DefinitionBuilder(descriptions=True)
-        return {name: source.build(name) for name in (self.definitions if names is None else names)}
+        return ((name, source.build(name)) for name in names)
 
     def reachable_names(self, roots: Iterable[str]) -> set[str]:
         """Return the names of the OpenAPI definitions that can be reached from `roots` by following references."""

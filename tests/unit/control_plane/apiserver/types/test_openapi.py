@@ -1,5 +1,6 @@
 """Tests that the OpenAPI documents are self-contained and readable by the installed kubectl versions."""
 
+import asyncio
 import glob
 import json
 import shutil
@@ -14,7 +15,8 @@ from typing import Any
 import orjson
 import pytest
 
-from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF_CONTENT_TYPE, OpenApiDocuments, field_values
+from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF_CONTENT_TYPE, BuiltinOpenApi, field_values
+from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON, V2_PROTOBUF, OpenApiFormat
 from argosy.control_plane.apiserver.types.openapi.operations import (
     group_version_path,
     group_versions,
@@ -22,10 +24,21 @@ from argosy.control_plane.apiserver.types.openapi.operations import (
 )
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog
 from argosy.kinds import BUILTIN_KINDS
+from tests.unit.control_plane.apiserver.openapi_cases import content, documents_of
 
 CATALOG = DefinitionCatalog.load(BUILTIN_KINDS)
-OPENAPI = OpenApiDocuments(BUILTIN_KINDS, CATALOG)
+OPENAPI = documents_of(BuiltinOpenApi(BUILTIN_KINDS, CATALOG))
 PATHS = [group_version_path(group, version) for group, version in group_versions(BUILTIN_KINDS)]
+
+
+def _v2(form: OpenApiFormat) -> bytes:
+    return content(asyncio.run(OPENAPI.v2_document(form)))
+
+
+def _v3(path: str) -> tuple[bytes, str]:
+    found = asyncio.run(OPENAPI.v3_document(path))
+    assert found is not None
+    return content(found[0]), found[1]
 
 
 def _references(node: Any) -> Iterator[str]:
@@ -40,10 +53,10 @@ def _references(node: Any) -> Iterator[str]:
 
 
 def test_the_root_names_every_group_and_its_hash() -> None:
-    root = orjson.loads(OPENAPI.v3_root())["paths"]
+    root = orjson.loads(asyncio.run(OPENAPI.v3_root()))["paths"]
     assert {*PATHS, "api", "apis", "apis/apps", "version", "openid/v1/jwks"} <= set(root)
     for path in root:
-        _, digest = OPENAPI.v3_document(path)
+        _, digest = _v3(path)
         assert root[path]["serverRelativeURL"] == f"/openapi/v3/{path}?hash={digest}"
 
 
@@ -54,7 +67,7 @@ def _empty_lists(node: Any, at: str = "") -> list[str]:
 
 @pytest.mark.parametrize("path", [*PATHS, "api", "apis", "apis/apps", "version"])
 def test_v3_documents_have_no_dangling_references(path: str) -> None:
-    body, _ = OPENAPI.v3_document(path)
+    body, _ = _v3(path)
     document = orjson.loads(body)
     schemas = document["components"]["schemas"]
     assert {name.rpartition("/")[2] for name in _references(document)} <= schemas.keys()
@@ -65,7 +78,7 @@ def test_v3_documents_have_no_dangling_references(path: str) -> None:
 
 def test_patch_operations_declare_the_parameters_kubectl_looks_for() -> None:
     for group, version in group_versions(BUILTIN_KINDS):
-        document = orjson.loads(OPENAPI.v3_document(group_version_path(group, version))[0])
+        document = orjson.loads(_v3(group_version_path(group, version))[0])
         patched = {
             tuple(item["patch"]["x-kubernetes-group-version-kind"].values()): item["patch"]
             for path, item in document["paths"].items()
@@ -99,7 +112,7 @@ DESCRIBED = {
 
 
 def test_operations_and_their_parameters_are_described() -> None:
-    documents = [orjson.loads(OPENAPI.v2_json()), *(orjson.loads(OPENAPI.v3_document(path)[0]) for path in PATHS)]
+    documents = [orjson.loads(_v2(V2_JSON)), *(orjson.loads(_v3(path)[0]) for path in PATHS)]
     for document in documents:
         for item in document["paths"].values():
             parameters = item.pop("parameters", [])
@@ -117,7 +130,7 @@ PODS = "/api/v1/namespaces/{namespace}/pods"
 
 @pytest.fixture(scope="module")
 def swagger() -> dict[str, Any]:
-    return orjson.loads(OPENAPI.v2_json())
+    return orjson.loads(_v2(V2_JSON))
 
 
 @pytest.mark.parametrize(
@@ -170,14 +183,14 @@ def test_enums_and_defaults_are_published(swagger) -> None:
     assert _fields(swagger["definitions"], "default") == {}
     schemas = {}
     for path in PATHS:
-        schemas |= orjson.loads(OPENAPI.v3_document(path)[0])["components"]["schemas"]
+        schemas |= orjson.loads(_v3(path)[0])["components"]["schemas"]
     assert _fields(schemas, "enum") == field_values.FIELD_ENUMS
     assert _fields(schemas, "default") == field_values.FIELD_DEFAULTS
     assert _fields(schemas, "enum")["PodSpec.restartPolicy"] == ["Always", "Never", "OnFailure"]
 
 
 def test_pod_schema_has_references_descriptions_and_gvk() -> None:
-    schemas = orjson.loads(OPENAPI.v3_document("api/v1")[0])["components"]["schemas"]
+    schemas = orjson.loads(_v3("api/v1")[0])["components"]["schemas"]
     containers = schemas["io.k8s.api.core.v1.PodSpec"]["properties"]["containers"]
     assert containers["x-kubernetes-patch-merge-key"] == "name"
     assert containers["items"]["$ref"] == "#/components/schemas/io.k8s.api.core.v1.Container"
@@ -188,17 +201,15 @@ def test_pod_schema_has_references_descriptions_and_gvk() -> None:
 
 
 def test_v2_document_has_no_dangling_references() -> None:
-    document = orjson.loads(OPENAPI.v2_json())
+    document = orjson.loads(_v2(V2_JSON))
     assert {name.rpartition("/")[2] for name in _references(document)} <= document["definitions"].keys()
     assert "patch" in document["paths"]["/api/v1/namespaces/{namespace}/pods/{name}"]
 
 
 def test_document_hashes_change_with_the_served_kinds() -> None:
-    fewer = OpenApiDocuments(BUILTIN_KINDS[1:], CATALOG)
-    assert fewer.v3_document("api/v1")[1] != OPENAPI.v3_document("api/v1")[1]
-    assert OpenApiDocuments(BUILTIN_KINDS, CATALOG).v3_root() == OPENAPI.v3_root()
-    with pytest.raises(KeyError):
-        OPENAPI.v3_document("apis/none/v1")
+    hashes = BuiltinOpenApi(BUILTIN_KINDS, CATALOG).v3_hashes
+    assert BuiltinOpenApi(BUILTIN_KINDS[1:], CATALOG).v3_hashes["api/v1"] != hashes["api/v1"] == _v3("api/v1")[1]
+    assert asyncio.run(OPENAPI.v3_document("apis/none/v1")) is None
 
 
 def _discovery(group: str, version: str) -> dict[str, Any]:
@@ -247,14 +258,14 @@ class _Handler(BaseHTTPRequestHandler):
         elif path in plain:
             body = orjson.dumps(plain[path])
         elif path == "openapi/v3":
-            body = OPENAPI.v3_root()
+            body = asyncio.run(OPENAPI.v3_root())
         elif path.removeprefix("openapi/v3/") in PATHS:
-            body, digest = OPENAPI.v3_document(path.removeprefix("openapi/v3/"))
+            body, digest = _v3(path.removeprefix("openapi/v3/"))
             headers = {"Etag": f'"{digest}"', "Cache-Control": "public, immutable"}
         elif path == "openapi/v2" and "proto-openapi" in self.headers.get("Accept", ""):
-            media, body = V2_PROTOBUF_CONTENT_TYPE, OPENAPI.v2_protobuf()
+            media, body = V2_PROTOBUF_CONTENT_TYPE, _v2(V2_PROTOBUF)
         elif path == "openapi/v2":
-            body = OPENAPI.v2_json()
+            body = _v2(V2_JSON)
         self.send_response(200 if body else 404)
         for name, value in {"Content-Type": media, "Content-Length": str(len(body)), **headers}.items():
             self.send_header(name, value)

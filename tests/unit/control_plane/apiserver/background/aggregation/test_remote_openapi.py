@@ -7,10 +7,12 @@ from typing import Any
 
 import orjson
 
-from argosy.control_plane.apiserver.background.aggregation.merged_openapi import MergedOpenApi
 from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocumentCache
-from tests.scene import scene
+from argosy.control_plane.apiserver.background.aggregation.remote_openapi import RemoteOpenApi
+from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON
+from tests.scene import real_time, scene
 from tests.unit.control_plane.apiserver.aggregation_cases import OPENAPI, PATH, wait_until
+from tests.unit.control_plane.apiserver.openapi_cases import content
 
 
 @scene("aggregated")
@@ -30,18 +32,22 @@ async def test_openapi_includes_local_and_aggregated_apis(api, http, shelf) -> N
     assert v3 == OPENAPI[f"/openapi/v3{PATH}"]
 
 
-def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> None:
+@scene(real_time)
+async def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> None:
     remotes = {name: SimpleNamespace(service_key=(name, "n", 443), path=f"/apis/{name}/v1") for name in "ab"}
     services: Any = SimpleNamespace(aggregated_apis=remotes)
     documents = RemoteDocumentCache(services, services)
     for name, remote in remotes.items():
         paths = {f"/apis/{group}/v1/": name for group in "ab"}
         documents._openapi_v2[remote.service_key] = {"paths": paths, "definitions": {}}
-    own: Any = SimpleNamespace(v2_json=lambda: b'{"paths": {}, "definitions": {}}')
-    merged = MergedOpenApi(lambda: own, services, documents)
-    assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a", "/apis/b/v1/": "b"}
+    remote_openapi = RemoteOpenApi(services, documents)
+
+    async def merged_paths():
+        return orjson.loads(content(V2_JSON.join("1.0", await remote_openapi.v2_section(V2_JSON))))["paths"]
+
+    assert await merged_paths() == {"/apis/a/v1/": "a", "/apis/b/v1/": "b"}
     # When the APIService points to another Service, nothing cached from the old one is kept.
     remotes["b"].service_key = ("c", "n", 443)
     documents.mark_stale("b")
     assert list(documents._openapi_v2) == [("a", "n", 443)]
-    assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a"}
+    assert await merged_paths() == {"/apis/a/v1/": "a"}
