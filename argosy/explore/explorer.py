@@ -102,6 +102,7 @@ class _Exploration:
             self._inputs = checkpoint.digest_inputs(settings)
         resumes = settings.resumes and self._inputs
         saved = checkpoint.load(checkpoint.locate(settings), self._inputs) if resumes else None
+        await self._learning.choose_samples()
         await self._learning.learn()
         if saved is not None:
             self._restore(saved)

@@ -24,7 +24,8 @@ from argosy.explore.core.trace import READS, Trace
 from argosy.explore.pool import Pool
 from argosy.explore.references import SLOW_SETTLE_S, References
 from argosy.explore.run.job import Job, Outcome
-from argosy.explore.settings import Settings, SetupError
+from argosy.explore.selection import Selection
+from argosy.explore.settings import Settings, SetupError, identify
 
 MAX_DESCRIBED_STEPS: Final = 12
 MAX_LISTED: Final = 5
@@ -46,6 +47,16 @@ class Learning:
         self._runs = 0
         self._references: dict[str, References] = {}
         """The reference runs by baseline file, since a point may outlast the baseline that it began with."""
+
+    async def choose_samples(self) -> None:
+        """Leave out those of a project's samples and placeholders that do not work."""
+
+        async def run(settings: Settings) -> Outcome:
+            outcome = await self._pool.run(lambda: Job(settings=settings, is_trial=True))
+            assert outcome is not None
+            return outcome
+
+        self.job = replace(self.job, settings=await Selection(self.job.settings, run, self._note).choose())
 
     async def learn(self) -> None:
         """Run the scenario three times without faults to learn its expected results. Raises SetupError unless the
@@ -96,6 +107,10 @@ class Learning:
         """Return the selected points, the most promising first."""
         settings = self.job.settings
         checks = plan_clean_points(self.baseline, has_assertions=self._has_assertions)
+        checks += [
+            Point("panic", settings.creating_steps, resource=kind.lower(), namespace=namespace, name=name)
+            for kind, namespace, name in map(identify, settings.crashing)
+        ]
         if checks and find_scenario_doubts(self.baseline.traces, is_test=not settings.operator):
             return checks  # They say why the operator does nothing, and every other point would pass.
         checks += plan_checks(self.baseline, has_upgrade=bool(settings.upgrade_from))

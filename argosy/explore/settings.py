@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
 
 from argosy import versions
 from argosy.base.errors import UserError
 from argosy.explore.core.coverage import FULL_COVERAGE, Shard
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 PATIENCE_S: Final = 75.0
@@ -19,6 +20,19 @@ NODES: Final = 3
 
 class SetupError(UserError):
     """Raised by `argosy explore` when the operator or the test scenario does not work even without a fault."""
+
+
+class Identity(NamedTuple):
+    """Names an object of a manifest."""
+
+    kind: str
+    namespace: str
+    name: str
+
+
+def identify(obj: JsonObject) -> Identity:
+    """Return the identity of an object."""
+    return Identity(obj["kind"], meta.namespace(obj), meta.name(obj))
 
 
 class Assertion(Struct):
@@ -67,6 +81,14 @@ class Settings(Struct, kw_only=True):
 
     actions: list[Action]
     setup: list[Action] = []
+    creating_steps: int = 0
+    """How many of the first actions create a project's samples."""
+    tentative: list[Identity] = []
+    """The samples that are used only if a trial run with them is healthy."""
+    placeholders: list[tuple[Identity, Identity]] = []
+    """Each object that the setup makes up, with a sample that names it."""
+    crashing: list[JsonObject] = []
+    """The samples that the scenario leaves out because they crash the operator. Each gets a point of its own."""
     operator: str = ""
     """The shell command that starts the operator. It is empty if a test starts the operator."""
     service_account: str = ""

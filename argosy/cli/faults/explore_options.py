@@ -30,7 +30,8 @@ class Options:
         str,
         typer.Argument(
             metavar="[DIRECTORY]",
-            help="A kubebuilder, Helm, kopf or Argosy project. Without one, pass --operator and --scenario.",
+            help="A kubebuilder, Helm, kopf or Argosy project. Default: the current directory, unless you pass both "
+            "--operator and --scenario.",
             show_default=False,
         ),
     ] = ""

@@ -27,13 +27,16 @@ from argosy.explore.settings import NODES, SETTLE_S, Settings
 
 MAX_JOBS: Final = 256
 BUILD_TIMEOUT_S: Final = 3600.0
+_PROJECT_FILES: Final = (FILE_NAME, "go.mod", "pyproject.toml", "setup.py", "requirements.txt", "Dockerfile", ".git")
+"""Without one of these, the current directory may be a home directory with many projects, whose code must not run."""
 _VITAL_CONTROLLERS: Final = ("serviceaccount", "node-lifecycle", "node-ipam")
 
 
 def read_settings(options: Options) -> Settings:
     """Validate the flags, read the files and build the operator. Raises UserError, ValueError or OSError."""
     flags = _read_flags(options)
-    if options.directory:
+    is_in_project = not (flags.operator and flags.scenario) and any(map(os.path.exists, _PROJECT_FILES))
+    if options.directory or is_in_project:
         return _read_project(options, flags)
     if not flags.operator or not flags.scenario or options.save or options.dry_run:
         also = "" if options.save or options.dry_run else ", or both --operator and --scenario"
@@ -55,7 +58,7 @@ def read_settings(options: Options) -> Settings:
 
 
 def _read_project(options: Options, flags: Configuration) -> Settings:
-    root = Path(options.directory)
+    root = Path(options.directory or ".")
     if not root.is_dir():
         raise ValueError(f"{root} is not a directory; pass the root of the operator's repository")
 

@@ -143,6 +143,7 @@ def describe_point(point: Point, steps: list[str]) -> str:
     change = f"{format_field(point.field)} of {subject} is {f'set to {point.value}' if point.value else 'removed'}"
     return {
         **dict.fromkeys(CHECKS["clean-run"], f"{first} runs without any fault"),
+        **({"panic": f"{subject} is created after {first}"} if point.name else {}),
         "crash-before": f"the operator crashes before its {request} in {first}",
         "restart": f"the operator restarts after {first}",
         "upgrade": f"the operator is upgraded after {first}",

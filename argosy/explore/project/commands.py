@@ -115,6 +115,7 @@ def find_command(repository: Repository, program: Sequence[str], search_path: st
         return Command(name)
     sources = [path for path in repository.find_named("*.py") if not path.name.startswith("test_")]
     if handlers := [str(path) for path in sources if _HANDLER.search(repository.read_text(path))]:
+        handlers = [path for path in handlers if "sidecar" not in path] or handlers  # That runs in other pods.
         return Command(shlex.join(["kopf", "run", *handlers]))
     remedy = "install Go, or build it and pass" if build else "pass"
     raise SetupError(

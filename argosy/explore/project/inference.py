@@ -139,10 +139,9 @@ def _infer_scenario(project: Project, repository: Repository) -> None:
         setup, settings.actions = scenario.read_scenario(str(project.root / config.scenario), config.namespace)
     elif config.samples or crds:
         paths = [project.root / path for path in config.samples or ()]
-        has_webhook = bool(project.list_installed("MutatingWebhookConfiguration"))
-        setup, settings.actions = samples.build_scenario(
-            paths, crds, config.namespace, project.notes, has_mutating_webhook=has_webhook
-        )
+        installed = [obj for action in settings.setup for _, obj in action.objects]
+        built = samples.build_scenario(paths, installed, config.namespace, project.notes, config.ignore or ())
+        setup, settings.actions, settings.creating_steps, settings.tentative, settings.placeholders = built
     else:
         raise SetupError(f"{project.root} has no CRD; pass the CRDs with --setup, or pass --scenario")
     settings.setup += setup

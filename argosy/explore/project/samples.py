@@ -4,24 +4,29 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy.control_plane.apiserver.types.schema.structural.prune_and_default import prune
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
 from argosy.deploy.lifecycle.manifests import Manifest
 from argosy.explore import rendering
+from argosy.explore.core.checks.named_objects import build_placeholders
 from argosy.explore.core.checks.spec_changes import Change, list_changes
 from argosy.explore.project import sample_values
 from argosy.explore.project.installation import PEERINGS, find_crd, find_scope, place
 from argosy.explore.project.repository import Repository
-from argosy.explore.settings import NODES, Action, SetupError
+from argosy.explore.project.sample_values import Sample
+from argosy.explore.scenario import CRD
+from argosy.explore.settings import NODES, Action, Identity, SetupError, identify
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 MAX_SAMPLE_FILES: Final = 4
-"""How many files to choose. Each adds to the time of every run and to the number of points."""
+"""How many files are used whether or not their samples work. Further samples must pass a trial run."""
+MAX_KINDS: Final = 24
+"""Each sample adds to the time of every run and to the number of points."""
 FIRST_NODE: Final = "hollow-1"
 _EXAMPLES: Final = re.compile("sample|example|demo|quickstart", re.IGNORECASE)
 _TESTS: Final = re.compile(r"(?<![a-z])(tests?|testdata|e2e|hack)(?![a-z])")
@@ -29,7 +34,21 @@ _SIMPLE: Final = re.compile(r"simple|basic|minimal|hello|quick|(sample|example|\
 _NOT_A_SAMPLE: Final = re.compile(r"assert|(?<![a-z])(errors?|invalid|bad|fail|patch)|chainsaw-test")
 _ONE_OFF: Final = re.compile(r"^kind: \w+(Job|Backup|Restore|Snapshot)\b", re.MULTILINE)
 _COUNT: Final = re.compile("replicas|size|count|instances|members|workers", re.IGNORECASE)
+_ALTERED_CONSTANT: Final = re.compile(r"([A-Z][a-z]+){2,}x")
+"""Matches what a change makes of a value such as ReadWriteOnce, whose alternatives the schema does not list."""
+_DISRUPTIVE: Final = re.compile(r"(Restore|Upgrade|Migration|Switchover)$")
+"""Matches the kinds whose objects would race with the samples that they act on."""
 _PATCHED: Final = re.compile(r"^(patches|namespace|name(Pre|Suf)fix|\w+Generator)", re.MULTILINE)
+
+
+class Scenario(NamedTuple):
+    """What exercises a project's samples. The last three fields are those of `Settings`."""
+
+    setup: list[Action]
+    steps: list[Action]
+    creating_steps: int
+    tentative: list[Identity]
+    placeholders: list[tuple[Identity, Identity]]
 
 
 def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str]:
@@ -39,7 +58,7 @@ def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str
     chosen: list[Path] = []
     objects: list[JsonObject] = []
     for path in sorted(paths, key=lambda path: _rank(repository, path, crds)):
-        if (chosen and not _are_related(path, chosen[0])) or len(chosen) == MAX_SAMPLE_FILES:
+        if (chosen and not _are_related(path, chosen[0])) or len(chosen) == MAX_KINDS:
             continue
         if "openAPIV3Schema" in repository.read_text(path):
             continue
@@ -121,67 +140,146 @@ def _find_referenced(repository: Repository, directory: Path, samples: Sequence[
 
 def build_scenario(
     paths: Sequence[Path],
-    crds: Sequence[JsonObject],
+    installed: Sequence[JsonObject],
     namespace: str,
     notes: list[str],
-    *,
-    has_mutating_webhook: bool = False,
-) -> tuple[list[Action], list[Action]]:
-    """Return (the setup, the steps) that exercise the samples in `paths`, or generated ones if there are none.
+    ignored: Collection[str] = (),
+) -> Scenario:
+    """Return what exercises the samples in `paths`, and generated ones of the other kinds that are not `ignored`.
 
-    Raises UserError or OSError.
+    `installed` holds the objects of the setup. Raises UserError or OSError.
     """
-    items = [item for path in paths for item in (rendering.render if path.is_dir() else rendering.read_file)(path)]
-    items = items if paths else _generate_samples(crds, notes)
-    if unknown := sorted({item.obj["kind"] for item in items if not find_scope(item.obj, crds)}):
+    crds = [obj for obj in installed if obj["kind"] == CRD]
+    files = [(rendering.render if path.is_dir() else rendering.read_file)(path) for path in paths]
+    if unknown := sorted({item.obj["kind"] for file in files for item in file if not find_scope(item.obj, crds)}):
         notes.append(f"Samples are left out, because these kinds have no CRD: {', '.join(unknown)}.")
-    items = [item for item in items if find_scope(item.obj, crds)]
+    items = [item for file in files for item in file if find_scope(item.obj, crds)]
     namespaces = place(items, crds, namespace)
     own = [item for item in items if find_crd(item.obj, crds)] or items
-    if not own:
+    if paths and not own:
         raise SetupError(f"{', '.join(map(str, paths))} has no resource that the cluster would serve")
+    custom = [found for file in files if (found := [identify(item.obj) for item in file if item in own])]
+    trusted = {each for file in custom[:MAX_SAMPLE_FILES] for each in file}
     # A repository may have the same sample in several API versions.
-    samples = {(item.obj["kind"], meta.key(item.obj)): (item.where, item.obj) for item in own}
-    objects = sample_values.order_by_reference(list(samples.values()))
+    objects = list({identify(item.obj): (item.where, item.obj) for item in own}.values())
     _drop_outdated(objects, crds, notes)
-    if not has_mutating_webhook:  # It could make a sample valid.
-        objects = _select_valid(objects, crds, notes)
-    if unused := {crd["spec"]["names"]["kind"] for crd in crds} - {*PEERINGS, *(obj["kind"] for _, obj in objects)}:
-        notes.append(f"The scenario has no sample of {', '.join(sorted(unused))}.")
-    for _, obj in objects:
+    rejected: list[str] = []
+    if not any(obj["kind"] == "MutatingWebhookConfiguration" for obj in installed):  # It could make a sample valid.
+        objects = _select_valid(objects, crds, notes, rejected)
+    # A sample can usually name only those in its own namespace.
+    namespace = next(filter(None, (meta.namespace(obj) for _, obj in objects)), namespace)
+    generated = _generate_samples(crds, objects, ignored, namespace)
+    namespaces += place(generated, crds, namespace)
+    objects += [(item.where, item.obj) for item in generated]
+    _explain_choice(objects, generated, rejected, crds, notes)
+    _use_simulated_node(objects, notes)
+    notes += sample_values.redirect_dangling([obj for _, obj in objects])
+    tentative = [identify(obj) for _, obj in objects if identify(obj) not in trusted]
+    # The samples that are certain to stay come first, unless they name others.
+    objects = sample_values.order_by_reference(sorted(objects, key=lambda each: identify(each[1]) in tentative))
+    others = {identify(item.obj): (item.where, item.obj) for item in (*namespaces, *items) if item not in own}
+    waves = sample_values.divide_by_namespace(objects)
+    # The operator may create a namespace that is named after a sample, so that one is only a placeholder.
+    given = {*map(identify, installed), *(identify(item.obj) for item in items)}
+    given |= {Identity("Namespace", "", each.namespace) for each in others}
+    late = {Identity("Namespace", "", meta.namespace(obj)): identify(obj) for wave in waves[1:] for _, obj in wave}
+    late = {name: sample for name, sample in late.items() if name in others and name not in given}
+    made_up, placeholders = _plan_placeholders(objects, [*installed, *(obj for _, obj in others.values())], crds)
+    setup = [
+        Action("apply", "what the samples need", list(others.values())),
+        Action("create", "what the samples name", [("a placeholder", obj) for obj in made_up], is_optional=True),
+    ]
+    if made_up:
+        names = ", ".join(f"{obj['kind']} {meta.name(obj)}" for obj in made_up)
+        notes.append(f"These get placeholders, unless the operator creates them: {names}.")
+    steps = _build_steps(waves, [each for each in objects if identify(each[1]) in trusted] or objects[:1], crds)
+    setup = [action for action in setup if action.objects]
+    return Scenario(setup, steps, len(waves), tentative, [*late.items(), *placeholders])
+
+
+def _build_steps(
+    waves: Sequence[list[Sample]], changeable: Sequence[Sample], crds: Sequence[JsonObject]
+) -> list[Action]:
+    objects = [each for wave in waves for each in wave]
+    names = ["the samples", *(f"the samples in {meta.namespace(wave[0][1])}" for wave in waves[1:])]
+    named = list(zip(names, waves, strict=True))
+    is_optional = len(objects) > 1
+    return [
+        *(Action("apply", name, wave, is_optional=is_optional) for name, wave in named),
+        *_build_change(changeable, crds),
+        *(Action("delete", name, wave[::-1], is_optional=True) for name, wave in reversed(named)),
+        *(Action("apply", f"{name} again", wave, is_optional=is_optional) for name, wave in named),
+    ]
+
+
+def _plan_placeholders(
+    samples: Sequence[Sample], existing: Sequence[JsonObject], crds: Sequence[JsonObject]
+) -> tuple[list[JsonObject], list[tuple[Identity, Identity]]]:
+    """Return the objects that the samples name but that nothing provides, and each with a sample that names it."""
+    resources = [(obj, _find_schema(obj, crds)) for _, obj in samples]
+    accounts = (meta.namespace(obj) for obj in existing if obj["kind"] == "ServiceAccount")
+    own = next(accounts, "default")  # A cluster-scoped resource usually means the operator's namespace.
+    provided = set(map(identify, [*existing, *(obj for _, obj in samples)]))
+    objects = [obj for obj in build_placeholders(resources, own) if identify(obj) not in provided]
+    pairs = [(identify(obj), identify(each[0])) for each in resources for obj in build_placeholders([each], own)]
+    return objects, [pair for pair in pairs if pair[0] not in provided]
+
+
+def _use_simulated_node(samples: Sequence[Sample], notes: list[str]) -> None:
+    for _, obj in samples:
         if meta.spec(obj).get("nodeName") and not str(obj["spec"]["nodeName"]).startswith("hollow-"):
             notes.append(
                 f"{obj['kind']} {meta.name(obj)} uses node {FIRST_NODE} instead of {obj['spec']['nodeName']}."
             )
             obj["spec"]["nodeName"] = FIRST_NODE
-    others = [(item.where, item.obj) for item in (*namespaces, *items) if item not in own]
-    steps = [
-        Action("apply", "the samples", objects, is_optional=len(objects) > 1),
-        *_build_change(objects, crds),
-        Action("delete", "the samples", objects[::-1], is_optional=True),
-        Action("apply", "the samples again", objects, is_optional=len(objects) > 1),
-    ]
-    return [Action("apply", "what the samples need", others)] * bool(others), steps
 
 
-def _generate_samples(crds: Sequence[JsonObject], notes: list[str]) -> list[Manifest]:
-    """Return samples that are made from the CRDs' schemas. Raises SetupError if there are none."""
-    own = [crd for crd in crds if crd["spec"]["names"]["kind"] not in PEERINGS]
-    generated = list(filter(None, map(sample_values.generate, own)))[:MAX_SAMPLE_FILES]
-    if not generated:
-        kinds = ", ".join(crd["spec"]["names"]["kind"] for crd in crds)
-        raise SetupError(f"the project has no sample of {kinds}; add one to examples/, or pass --scenario")
-    kinds = ", ".join(obj["kind"] for obj in generated)
-    notes.append(f"The samples of {kinds} are generated, with only the required fields. Add real ones to examples/.")
-    return [Manifest(f"the generated sample of {obj['kind']}", obj) for obj in generated]
+def _generate_samples(
+    crds: Sequence[JsonObject], samples: Sequence[Sample], ignored: Collection[str], namespace: str
+) -> list[Manifest]:
+    """Return a valid sample, made from its schema, of each kind that has none."""
+    covered = {obj["kind"] for _, obj in samples}
+    skipped = {name.lower() for name in (*covered, *PEERINGS, *ignored)}
+    missing = [crd for crd in crds if crd["spec"]["names"]["kind"].lower() not in skipped]
+    generated = list(filter(None, map(sample_values.generate, missing)))
+    generated = [obj for obj in generated if len(crds) == 1 or not _DISRUPTIVE.search(obj["kind"])]
+    known = [obj for _, obj in samples]
+    for obj in generated:
+        sample_values.link(obj, _find_schema(obj, crds), [*known, *generated], namespace)
+    valid = [obj for obj in generated if not sample_values.explain_invalid(obj, _find_schema(obj, crds))]
+    room = max(0, MAX_KINDS - len(covered))
+    return [Manifest(f"the generated sample of {obj['kind']}", obj) for obj in valid[:room]]
+
+
+def _explain_choice(
+    samples: Sequence[Sample],
+    generated: Sequence[Manifest],
+    rejected: Sequence[str],
+    crds: Sequence[JsonObject],
+    notes: list[str],
+) -> None:
+    """Note which kinds have a generated sample or none. Raises SetupError if no kind has any."""
+    unused = sorted(
+        {crd["spec"]["names"]["kind"] for crd in crds} - {*PEERINGS, *(obj["kind"] for _, obj in samples)}
+    )
+    if not samples and rejected:
+        raise SetupError(f"{rejected[0]}; add a valid sample to examples/, or pass --scenario")
+    if not samples:
+        raise SetupError(
+            f"the project has no sample of {', '.join(unused)}; add one to examples/, or pass --scenario"
+        )
+    notes += [f"A sample is left out. {text}." for text in rejected]
+    if kinds := ", ".join(item.obj["kind"] for item in generated):
+        notes.append(f"The samples of {kinds} are generated, and used if they work. Add real ones to examples/.")
+    if unused:
+        notes.append(f"The scenario has no sample of {', '.join(unused)}.")
 
 
 def _select_valid(
-    samples: Sequence[tuple[str, JsonObject]], crds: Sequence[JsonObject], notes: list[str]
-) -> list[tuple[str, JsonObject]]:
-    """Return the samples that their CRD accepts, if need be with more fields. Raises SetupError if there are none."""
+    samples: Sequence[Sample], crds: Sequence[JsonObject], notes: list[str], rejected: list[str]
+) -> list[Sample]:
+    """Return the samples that their CRD accepts, if need be with more fields. `rejected` receives the errors."""
     valid = []
-    rejected = []
     for where, obj in samples:
         schema = _find_schema(obj, crds)
         name = f"{obj['kind']} {meta.name(obj)}"
@@ -192,9 +290,6 @@ def _select_valid(
         else:
             valid.append((where, completed))
             notes.append(f"{name} gets generated values for its required fields, because it is invalid: {problem}.")
-    if not valid:
-        raise SetupError(f"{rejected[0]}; add a valid sample to examples/, or pass --scenario")
-    notes += [f"A sample is left out. {text}." for text in rejected]
     return valid
 
 
@@ -212,9 +307,13 @@ def _drop_outdated(samples: list[tuple[str, JsonObject]], crds: Sequence[JsonObj
 def _build_change(samples: Sequence[tuple[str, JsonObject]], crds: Sequence[JsonObject]) -> list[Action]:
     """Return the step with the change that is most likely valid, if there is any."""
     candidates = []
+    names = {json.dumps(meta.name(obj)) for _, obj in samples}
     for where, obj in samples:
         schema = _find_schema(obj, crds)
         valid = (change for change in list_changes(obj, schema) if not change.is_bad and change.value is not None)
+        valid = (
+            change for change in valid if not change.is_reference and not names & {json.dumps(_read(obj, change))}
+        )
         candidates += [(change, where, obj) for change in valid]
     if not candidates:
         return []
@@ -222,7 +321,17 @@ def _build_change(samples: Sequence[tuple[str, JsonObject]], crds: Sequence[Json
     return [Action("apply", f"a change of {'.'.join(change.path)}", [(where, change.apply(obj))], is_optional=True)]
 
 
+def _read(obj: JsonObject, change: Change) -> object:
+    """Return the value that a change replaces, or None if it is new or in a list."""
+    value: object = obj
+    for name in change.path:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
+
+
 def _rank_change(change: Change) -> tuple[int, ...]:
     # More pods than nodes may never be scheduled, and a text may have a syntax that the schema does not show.
     is_scaling = bool(_COUNT.search(change.path[-1])) and type(change.value) is int and 0 < change.value <= NODES
-    return (change.is_new, not is_scaling, isinstance(change.value, str), len(change.path))
+    is_constant = isinstance(change.value, str) and bool(_ALTERED_CONSTANT.fullmatch(change.value))
+    is_risky = is_constant or "version" in change.path[-1].lower()
+    return (is_risky, change.is_new, not is_scaling, isinstance(change.value, str), len(change.path))

@@ -132,7 +132,7 @@ def _serve(link: socket.socket, root: str, runs: set[int]) -> None:
                 connection.set_inheritable(False)
                 if (job := _read_job(connection)) is None:
                     continue
-                served += 1
+                served += not job.is_trial
                 # The first run starts its own cluster, so the clean runs reveal what depends on the cluster's UIDs.
                 if served == 2:
                     template = _start_template(root, job)

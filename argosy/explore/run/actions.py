@@ -34,6 +34,8 @@ async def send_objects(api: Api, action: Action, skipped: list[str] | None = Non
                 may_fail = True
             await _send(api, action, placed)
         except ApiError as error:
+            if action.is_optional and error.code == 409:
+                continue  # A script of the setup has created the real object.
             if error.code not in _REJECTIONS or not may_fail:
                 return f"{failure}: {error.message}"
             if skipped is not None and action.is_optional and action.verb == "apply":

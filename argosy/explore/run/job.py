@@ -42,6 +42,8 @@ class Job(Struct, kw_only=True):
     """The fields that have ended up wrong without a fault. They do not keep a run from getting to its fault."""
     linger_step: int | None = None
     """A step after which to wait as long as a faulty run would, to see what the operator does by itself."""
+    is_trial: bool = False
+    """Whether the run only tries out samples, before the clean runs."""
     starts_late: bool = False
     """Whether the operator starts only after the script has installed its CRDs."""
     is_isolated: bool = False

@@ -33,6 +33,13 @@ def test_a_chainsaw_test_runs_up_to_its_first_false_assertion(project: Path) -> 
     assert not Path("/guestbook-certs").exists()
 
 
+def test_the_current_directory_is_the_default_if_it_is_a_project(project: Path) -> None:
+    command = [sys.executable, "-m", "argosy.cli", "explore", "--dry-run"]
+    (project / "requirements.txt").touch()
+    codes = [subprocess.run(command, cwd=each, check=False).returncode for each in (project, project.parent)]
+    assert codes == [0, 2]
+
+
 def test_a_chart_is_rendered_with_its_optional_crds(project: Path) -> None:
     objects = (project / "config/default/objects.yaml").read_text()
     shutil.rmtree(project / "config/default")

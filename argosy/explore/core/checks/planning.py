@@ -21,6 +21,9 @@ from argosy.objects.types import JsonObject
 MAX_CHANGES: Final = 80
 MAX_BAD_VALUES: Final = 12
 """The limits on changes and on bad values apply to each sample."""
+FULLY_CHANGED_SAMPLES: Final = 4
+"""All samples together get at most as many changes and bad values as this many may have."""
+_LIMITS: Final = {"spec-change": MAX_CHANGES, "bad-value": MAX_BAD_VALUES}
 MAX_CHILDREN_PER_RESOURCE: Final = 3
 MAX_FAILED_PODS: Final = 3
 
@@ -87,6 +90,7 @@ def find_schema(trace: Trace, step: int, ref: Ref, obj: JsonObject) -> JsonObjec
 
 def _plan_spec_changes(trace: Trace, samples: Sequence[Sample]) -> Iterator[Point]:
     planned: set[tuple[str, tuple[str, ...], bool]] = set()
+    ranked: dict[str, list[tuple[int, Point]]] = {"spec-change": [], "bad-value": []}
     for ref, obj, created, step in samples:
         live = dict(trace.steps[step].objects)[ref]
         if health.is_finished(live) or not merge_steps(trace, created, step):
@@ -94,9 +98,12 @@ def _plan_spec_changes(trace: Trace, samples: Sequence[Sample]) -> Iterator[Poin
         changes = list_changes(obj, find_schema(trace, step, ref, obj))
         changes = [item for item in changes if (ref.resource, item.path, item.is_new) not in planned]
         planned |= {(ref.resource, item.path, item.is_new) for item in changes}
-        for fault, limit in (("spec-change", MAX_CHANGES), ("bad-value", MAX_BAD_VALUES)):
+        for fault, limit in _LIMITS.items():
             chosen = [change for change in changes if change.is_bad == (fault == "bad-value")]
-            yield from (aim(fault, step, ref, *change.format()) for change in chosen[:limit])
+            ranked[fault] += enumerate(aim(fault, step, ref, *change.format()) for change in chosen[:limit])
+    for fault, limit in _LIMITS.items():
+        best = sorted(ranked[fault], key=lambda item: item[0])[: limit * FULLY_CHANGED_SAMPLES]
+        yield from (item[1] for item in ranked[fault] if item in best)
 
 
 def list_children(baseline: Baseline, step: int) -> Iterator[tuple[Ref, JsonObject]]:

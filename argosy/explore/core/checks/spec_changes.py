@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 
+from argosy.explore.core.checks.named_objects import INVENTED_NAME, invent_reference
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -52,6 +53,11 @@ class Change(NamedTuple):
     is_new: bool = False
     """Whether the sample lacks the field."""
 
+    @property
+    def is_reference(self) -> bool:
+        """Whether the value names a placeholder, which must be created first."""
+        return INVENTED_NAME in json.dumps(self.value)
+
     @classmethod
     def parse(cls, field: str, value: str) -> Change:
         """Return the change that a point's `field` and `value` describe. Raises ValueError."""
@@ -91,7 +97,11 @@ def list_changes(obj: JsonObject, schema: JsonObject) -> list[Change]:
     # Operators most often forget to undo something, so removals and switches come first.
     return sorted(
         (change for change in changes if is_changeable(change.path, schema)),
-        key=lambda item: (len(item.path) + item.is_new, item.is_new, not isinstance(item.value, bool | None)),
+        key=lambda item: (
+            len(item.path) + item.is_new - item.is_reference,
+            item.is_new,
+            not isinstance(item.value, bool | None),
+        ),
     )
 
 
@@ -191,6 +201,8 @@ def _invent_value(name: str, schema: JsonObject) -> Any:
         return next((choice for choice in reversed(choices) if choice != schema.get("default")), None)
     if (name, kind) in _KNOWN_VALUES and "properties" not in schema:
         return _KNOWN_VALUES[name, kind]
+    if reference := invent_reference(name, schema):
+        return reference
     if kind == "boolean":
         return not schema.get("default")
     if kind in ("integer", "number"):

@@ -12,6 +12,7 @@ from argosy.explore.run.checks import health
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.world import RunFailed
 from argosy.host import RealClock
+from argosy.objects import meta
 
 LOOP_WRITES_PER_S: Final = 2.5
 """Slower writes count as a heartbeat."""
@@ -41,7 +42,13 @@ async def check_problem(branch: Branch) -> None:
 
 
 async def check_panic(branch: Branch) -> None:
-    """Fail if the operator has logged a panic."""
+    """Fail if the operator has logged a panic. A point with a name first creates that sample."""
+    point = branch.point
+    if point.name:
+        samples = {(obj["kind"].lower(), meta.name(obj)): obj for obj in branch.job.settings.crashing}
+        if (sample := samples.get((point.resource, point.name))) is None:
+            raise NotApplicable
+        await branch.world.api.apply(sample)
     await branch.let_react()
     health.require_no_panic(branch.world, 0.0)
 

@@ -11,6 +11,7 @@ from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks import clean_run, effects, history
 from argosy.explore.core.checks.history import Expected
 from argosy.explore.core.checks.inputs import find_input, is_target, merge_steps
+from argosy.explore.core.checks.named_objects import INVENTED_NAME, build_placeholders
 from argosy.explore.core.checks.planning import find_schema
 from argosy.explore.core.checks.spec_changes import Change, is_certainly_valid
 from argosy.explore.core.findings import Failure
@@ -43,6 +44,7 @@ async def play_reference(branch: Branch) -> None:
     edits = merge_steps(branch.baseline.traces[0], *branch.job.merged_steps)
     if edits is None:
         raise NotApplicable
+    await _create_placeholders(branch)
     await branch.write(
         replace(edit, content=change_object(branch, edit.content))
         if branch.point.field and is_target(branch.point, edit.target)
@@ -71,6 +73,7 @@ async def check_change(branch: Branch) -> None:
         raise NotApplicable
     usual = Expected(branch.baseline, branch.point.step)
     changed = change_object(branch, sample.content)
+    placeholders = await _create_placeholders(branch)
     began = _Moment(len(branch.world.trace.calls), RealClock.now())
     if not await _update(branch, sample.content, changed):
         if branch.point.fault == "bad-value":
@@ -83,16 +86,33 @@ async def check_change(branch: Branch) -> None:
         unhealthy = await _find_ignored(branch, sample, alone)
     before = branch.objects.get(sample.target, {})
     if await _update(branch, changed, sample.content):
+        for obj in placeholders:  # The operator may have labelled it, which would make it a leftover.
+            await branch.world.api.delete_if_present(obj)
         await _require_undone(branch, sample.target, before, usual, alone)
     if unhealthy is not None:
         raise RunFailed(unhealthy)
+
+
+async def _create_placeholders(branch: Branch) -> list[JsonObject]:
+    """Create and return the Secret or ConfigMap that the point's change names, if it names one."""
+    point = branch.point
+    trace = branch.baseline.traces[0]
+    if INVENTED_NAME not in point.value or (sample := find_input(trace, point)) is None:
+        return []
+    resource = change_object(branch, sample.content), find_schema(trace, point.step, sample.target, sample.content)
+    own = branch.job.settings.service_account.rpartition("/")[0] or "default"
+    objects = [obj for obj in build_placeholders([resource], own) if meta.name(obj) == INVENTED_NAME]
+    for obj in objects:
+        await branch.world.api.apply(obj)
+    return objects
 
 
 async def _find_unhealthy(branch: Branch, sample: Edit, began: _Moment) -> Failure | None:
     """Return how a change that is certainly valid breaks the operator, unless the resource's status says so."""
     world = branch.world
     schema = find_schema(branch.baseline.traces[0], branch.point.step, sample.target, sample.content)
-    if not is_certainly_valid(Change.parse(branch.point.field, branch.point.value), schema):
+    change = Change.parse(branch.point.field, branch.point.value)
+    if not (change.is_reference or is_certainly_valid(change, schema)):
         return None
     usual = {call.target for call in clean_run.list_rejections(world.trace.calls[: began.calls])}
 
@@ -107,7 +127,7 @@ async def _find_unhealthy(branch: Branch, sample: Edit, began: _Moment) -> Failu
 
     try:
         await branch.require(lambda: None if is_reported() else find_rejection())
-        if not is_reported():
+        if not is_reported() and not change.is_reference:  # It may rightly complain about a placeholder's content.
             await health.require_no_new_error(
                 world, branch.baseline, began.at_s, branch.patience_s, branch.report_idle
             )

@@ -217,8 +217,9 @@ def test_a_dockerfile_may_be_named_after_its_image(root: Path) -> None:
 
 def test_kopf_does_not_get_another_program_as_an_argument(root: Path) -> None:
     write(root, {"deploy/operator.yaml": DEPLOYMENT.replace("name: main,", "name: main, args: [mysqlsh, --pym],")})
-    write(root, {"src/handlers.py": "@kopf.on.create('apps')"})
-    assert inference.infer(root, Configuration()).settings.arguments == []
+    write(root, dict.fromkeys(("src/handlers.py", "src/sidecar.py"), "@kopf.on.create('apps')"))
+    settings = inference.infer(root, Configuration()).settings
+    assert (settings.operator, settings.arguments) == ("kopf run src/handlers.py", [])
 
 
 def test_manifests_with_rbac_are_preferred(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -236,7 +237,8 @@ def test_an_invalid_sample_is_completed_or_left_out(root: Path) -> None:
     write(root, {"deploy/crds/app.yaml": require_size(CRD), "deploy/crds/db.yaml": require_size(define("Db"))})
     write(root, {"examples/db.yaml": APP.replace("App", "Db").replace("replicas: 1", "size: 1")})
     project = inference.infer(root, Configuration())
-    assert [obj["spec"]["size"] for _, obj in project.settings.actions[0].objects] == [3]
+    created = {obj["metadata"]["name"]: obj["spec"]["size"] for _, obj in project.settings.actions[0].objects}
+    assert created == {"web-sample": 3, "sample-db": 3}
     assert "Db web-sample is invalid: spec.size" in " ".join(project.notes)
 
 
@@ -255,3 +257,34 @@ def test_a_project_without_samples_gets_one_from_its_schema(root: Path) -> None:
         inference.infer(root, Configuration())
     write(root, {"deploy/crds/app.yaml": require_size(CRD)})
     assert inference.infer(root, Configuration()).settings.actions[0].objects[0][1]["spec"] == {"size": 3}
+
+
+def test_a_generated_sample_names_the_others_and_gets_its_secret(root: Path) -> None:
+    text = "{type: string}"
+    fields = f"appName: {text}, secretName: {text}, size: {{type: string, pattern: '^[0-9]+$'}}"
+    schema = f"{{properties: {{spec: {{required: [secretName, size], properties: {{{fields}}}}}}}}}"
+    crd = define("Db").replace("names:", f"validation: {{openAPIV3Schema: {schema}}}, names:")
+    write(root, {"deploy/crds/db.yaml": crd})
+    settings = inference.infer(root, Configuration()).settings
+    assert settings.actions[0].objects[1][1]["spec"] == {"appName": "web-sample", "secretName": "sample", "size": "1"}
+    assert settings.tentative == [("Db", "team", "sample-db")]
+    assert settings.placeholders == [(("Secret", "team", "sample"), settings.tentative[0])]
+    assert not inference.infer(root, Configuration(ignore=["Db"])).settings.tentative
+
+
+def test_a_sample_waits_for_a_namespace_that_is_named_after_another(root: Path) -> None:
+    database = APP.replace("App", "Db").replace("generateName: web-", "name: a, namespace: org-web-sample")
+    write(root, {"deploy/crds/db.yaml": define("Db"), "examples/db.yaml": database})
+    settings = inference.infer(root, Configuration()).settings
+    assert [[obj["kind"] for _, obj in action.objects] for action in settings.actions[:2]] == [["App"], ["Db"]]
+    assert [name for name, _ in settings.placeholders] == [("Namespace", "", "org-web-sample")]
+
+
+def test_a_reference_to_an_absent_object_is_redirected_and_not_changed(root: Path) -> None:
+    database = APP.replace("App", "Db").replace("login: admin, replicas: 1", "app: {name: absent}")
+    app = APP.replace("login: admin, replicas: 1", "mode: ReadWriteOnce, version: 1, text: {title: a}")
+    write(root, {"deploy/crds/db.yaml": define("Db"), "examples/db.yaml": database})
+    write(root, {"examples/the-simple-one.yaml": app})
+    created, changed, *_ = inference.infer(root, Configuration()).settings.actions
+    assert created.objects[1][1]["spec"] == {"app": {"name": "web-sample"}}
+    assert changed.name == "a change of spec.text.title"
