@@ -28,7 +28,7 @@ from argosy.explore.run.job import Job, Outcome, read_traces
 SLOW_SETTLE_S: Final = 6.0
 """The silence that a slow run waits for. It exceeds the five seconds after which many operators requeue."""
 MAX_SHRUNK_FIELDS: Final = 12
-_COMPARED: Final = ("update", "spec-change")
+_COMPARED: Final = ("update", "spec-change", "deletion")
 
 
 @dataclass

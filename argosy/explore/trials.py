@@ -179,7 +179,7 @@ class Trials:
         if point.check == "clean-run":
             return None
         has_waited = failure.reason == "differs" and all(item.aspect not in EFFECTS for item in failure.differences)
-        step = failure.step if has_waited else None
+        step = failure.step if has_waited or failure.is_recurring_error else None
         task = self._controls.get(step)
         if task is None or (task.done() and task.result().error):
             job = replace(self._build_job(None), linger_step=step)

@@ -8,6 +8,8 @@ from argosy import CustomResource, Model, Operator, Reconciler, meta
 
 BUGS = os.environ.get("BUGS", "").split()
 STARTED = str(time.time())
+RESUMED: dict[str, bool] = {}
+"""Whether each Shop had its page when this process first saw it."""
 
 
 class ShopSpec(Model):
@@ -40,6 +42,7 @@ class Shops(Reconciler[Shop]):
         if " " in shop.spec.text or is_stuck or "error-status" in BUGS:
             shop.status.phase = "Failed"
             return None
+        is_resumed = RESUMED.setdefault(shop.name, bool(self.get("configmaps", "page", shop.namespace)))
         if "child" not in BUGS or not shop.status.phase:
             await self.apply(shop, child("ConfigMap", "page", data={"text": shop.spec.text}))
         await self.sync_metrics(shop)
@@ -50,7 +53,7 @@ class Shops(Reconciler[Shop]):
         shop.status.phase = "Open"
         if "panic" in BUGS:
             print("panic: assignment to entry in nil map [recovered]")
-        if "logged-error" in BUGS:
+        if "logged-error" in BUGS or ("error-after-crash" in BUGS and is_resumed and shop.spec.metrics):
             print("ERROR cannot render the page")
             return 0.5
         if "write-loop" in BUGS:

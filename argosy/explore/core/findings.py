@@ -76,6 +76,13 @@ class Failure(Struct):
     """What identifies a `problem`. It has no values that vary between runs."""
     abandoned: list[Ref] = []
     """The children that the scenario deletes and the clean runs do not restore. If a run does, it is right."""
+    late_errors: list[tuple[str, ...]] = []
+    """For a run without a fault: the words of the errors and rejections that it had but the clean runs lack."""
+
+    @property
+    def is_recurring_error(self) -> bool:
+        """Whether the failure is an error or a rejection that lasted for as long as the patience."""
+        return self.cause[:1] in (("logged-error",), ("rejected",))
 
     @property
     def awaits_kopf(self) -> bool:
@@ -167,6 +174,8 @@ def subtract(failure: Failure, clean: Sequence[Failure]) -> Failure | None:
 
     Return None if no problem is left.
     """
+    if failure.is_recurring_error and any(failure.cause[1:] in other.late_errors for other in clean):
+        return None
     if failure.reason != "differs":
         return None if any(other.symptoms == failure.symptoms for other in clean) else failure
     usual = {(item.aspect, item.target, item.path) for other in clean for item in other.differences}

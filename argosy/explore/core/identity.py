@@ -22,7 +22,8 @@ _ID: Final = re.compile(rf"[0-9a-f]{{{PART_CHARS}}}(-[0-9a-f]{{{PART_CHARS}}})*"
 
 def identify(point: Point, failure: Failure) -> str:
     """Return a failure's ID. Users commit IDs, so the same failure must keep its ID in later releases."""
-    provocation = [] if point.check == "faults" else [point.fault, point.field]
+    fault = "leftover" if point.fault == "deletion" else point.fault  # Both can reveal the same leftover.
+    provocation = [] if point.check == "faults" else [fault, point.field]
     if failure.reason in ("scenario", "unsettled"):  # Otherwise one ID would accept every failed assertion.
         provocation.append(str(failure.step))
     texts = ("\n".join((*provocation, *_without_list_items(symptom))) for symptom in failure.symptoms)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from argosy.explore.core.coverage import DECIDED, Result
+from argosy.explore.core.coverage import DECIDED, TRIED, Result
 from argosy.explore.core.findings import Finding
 from argosy.explore.core.health import is_custom
 from argosy.explore.core.points import Point, format_field
@@ -15,6 +15,7 @@ from argosy.explore.core.trace import Trace
 MAX_LISTED: Final = 10
 NOT_UNDONE: Final = "undoing that does not restore the state: {}"
 """The wording of a failure to revert a change."""
+_FAILED: Final = frozenset({"failed", "accepted"})
 
 
 class Kind(NamedTuple):
@@ -37,7 +38,7 @@ class FieldRow(NamedTuple):
 
 
 class KindRow(NamedTuple):
-    """What is known about one kind. Leftovers count against all the kinds that were deleted."""
+    """What is known about one kind. A leftover of unknown origin counts against all the kinds that were deleted."""
 
     name: str
     fields: list[FieldRow]
@@ -70,7 +71,7 @@ def build_rows(
         point for item in findings if item.failure.wording == NOT_UNDONE for point in (item.point, *item.similar)
     }
     leftovers = {results.get(point) for point in points if point.fault == "leftover"} - {"passed"}
-    is_clean = False if leftovers & set(DECIDED) else (None if leftovers else True)
+    deletions = [(point.resource, results.get(point)) for point in points if point.fault == "deletion"]
     changes: dict[str, dict[str, list[Point]]] = defaultdict(lambda: defaultdict(list))
     for point in points:
         if point.fault == "spec-change":
@@ -82,11 +83,20 @@ def build_rows(
         reverts = False if stuck.intersection(own) else ("passed" in outcomes or None)
         return FieldRow(name, not outcomes.isdisjoint(DECIDED), any(seen) if seen else None, reverts)
 
+    def cleans_up(kind: Kind) -> bool | None:
+        own = {result for resource, result in deletions if resource == kind.resource}
+        if own & _FAILED:
+            return False
+        is_explained = "passed" in own and any(result in _FAILED for _, result in deletions)
+        if kind.is_deleted and leftovers and not is_explained:
+            return False if leftovers & _FAILED else None
+        return True if own == {"passed"} or (kind.is_deleted and own <= set(TRIED)) else None
+
     return [
         KindRow(
             kind.name,
             [describe(*item) for item in sorted(changes[kind.resource].items())],
-            is_clean if kind.is_deleted else None,
+            cleans_up(kind),
         )
         for kind in kinds
         if kind.is_exercised

@@ -34,6 +34,7 @@ CHECKS: Final[dict[str, tuple[str, ...]]] = {
         "panic",
         "logged-error",
         "leftover",
+        "deletion",
     ),
     "faults": (*FAULTS, "crash-before", "restart"),
     "spec": ("update", "spec-change", "bad-value"),
@@ -144,6 +145,7 @@ def describe_point(point: Point, steps: list[str]) -> str:
     return {
         **dict.fromkeys(CHECKS["clean-run"], f"{first} runs without any fault"),
         **({"panic": f"{subject} is created after {first}"} if point.name else {}),
+        "deletion": f"{subject} alone is deleted after {first}",
         "crash-before": f"the operator crashes before its {request} in {first}",
         "restart": f"the operator restarts after {first}",
         "upgrade": f"the operator is upgraded after {first}",

@@ -135,7 +135,11 @@ class Report:
             return []
         if self.is_interrupted:
             return [INTERRUPTED]
-        return self.scenario_doubts + find_coverage_doubts(self.coverage, self.min_coverage, self.shard)
+        # Deletions are always planned, so they do not show that the selected faults were tested.
+        selected = [point for point in self.points if point.fault != "deletion" or self.is_replay]
+        coverages = self.coverage, count_coverage(selected, self.results)
+        found = (find_coverage_doubts(coverage, self.min_coverage, self.shard) for coverage in coverages)
+        return self.scenario_doubts + next(filter(None, found), [])
 
     @property
     def verdict(self) -> Verdict | None:

@@ -96,6 +96,7 @@ class _Run:
         self._injection = Injection(world, job.point)
         self.tasks = asyncio.TaskGroup()
         settling = Settling(world, job, self._injection, waiting.report_idle)
+        self._settling = settling
         self._is_upgrade = job.point is not None and job.point.fault == "upgrade"
         # The previous version need not reach the same states.
         self._steps = Steps(world, job, None if self._is_upgrade else baseline, self._injection, settling, self.tasks)
@@ -246,13 +247,14 @@ class _Run:
         world = self._world
         baseline = self._baseline
         fired_s = self._injection.fired_s
-        if baseline is None or not fired_s or self._takeover is not None or self._steps.is_unsettled:
+        if baseline is None or not fired_s or self._is_upgrade:
             return
         health.require_no_new_panic(world, baseline, fired_s)
         health.require_no_outage(world, baseline)
-        since_s = max(fired_s, world.step_began_s)
-        patience_s = self._job.settings.patience_s or PATIENCE_S
-        await health.require_no_new_error(world, baseline, since_s, patience_s, self._waiting.report_idle)
+        if not self._steps.is_unsettled:  # The fault may have fired after the last step had settled.
+            await self._settling.watch_errors(baseline)
+        if self._settling.unhealthy is not None:
+            raise RunFailed(self._settling.unhealthy)
 
     async def _start_operator(self) -> None:
         settings = self._job.settings

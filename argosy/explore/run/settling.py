@@ -14,6 +14,7 @@ from argosy.explore.core.checks.clean_run import describe_repeated_errors
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import THROTTLED_REQUESTS
 from argosy.explore.core.trace import Ref
+from argosy.explore.run.checks import health
 from argosy.explore.run.injection import RECOVERY_QUIET_S, Injection
 from argosy.explore.run.job import Job
 from argosy.explore.run.world import RunFailed, World
@@ -56,6 +57,8 @@ class Settling:
         self._patience_s = job.settings.patience_s or PATIENCE_S
         self._compared = _Comparison(objects_version=-1, step=0, differences=[])
         self._tolerated: set[tuple[Ref, str]] = set()
+        self.unhealthy: Failure | None = None
+        """An error that kept recurring after a step. It is reported last, so that a known finding keeps its ID."""
 
     async def wait_for_silence(self) -> None:
         """Wait until the operator and the cluster have been inactive for a while. Raises RunFailed if they never
@@ -147,7 +150,16 @@ class Settling:
         while activity.elapsed_s < deadline_s:
             await activity.next_tick()
         differences = baseline.find_extra_effects(self._world.trace, None) + self._compare(baseline, index)
-        raise RunFailed(Failure("differs", self._world.tracer.step, differences))
+        late_errors = health.list_new_signatures(self._world, baseline)
+        raise RunFailed(Failure("differs", self._world.tracer.step, differences, late_errors=late_errors))
+
+    async def watch_errors(self, baseline: Baseline) -> None:
+        """Once the fault has fired, wait for new errors to end, and store in `unhealthy` one that does not."""
+        if self.unhealthy is None and (fired_s := self._injection.fired_s):
+            try:
+                await health.require_no_new_error(self._world, baseline, fired_s, self._patience_s, self._report_idle)
+            except RunFailed as failed:
+                self.unhealthy = failed.failure
 
     def _without_races(self, differences: list[Difference]) -> list[Difference]:
         """Return the differences without the racy fields that were already wrong before the fault fired."""

@@ -206,8 +206,14 @@ class Steps:
             await self._settling.wait_for_state(baseline, expected)
             if index == self._job.linger_step:
                 await self._settling.linger(baseline, expected)
-            return
-        await self._settling.wait_for_silence()
+        else:
+            await self._settling.wait_for_silence()
+            self._record(step)
+        if baseline is not None:
+            await self._settling.watch_errors(baseline)
+
+    def _record(self, step: Step) -> None:
+        world = self._world
         step.objects = [(ref, meta.without_managed_fields(obj)) for ref, obj in world.objects.snapshot()]
         step.watches = set(+world.tracer.watches)
         step.unfinished = world.objects.count_unfinished()

@@ -118,6 +118,17 @@ def find_rejections(trace: Trace, calls: Iterable[Call], objects: Snapshot) -> I
             yield Problem("rejected", call.target, describe_rejection(call), call.verb)
 
 
+def list_new_rejections(baseline: Baseline, trace: Trace, since_s: float, objects: Snapshot) -> list[logs.Line]:
+    """Return a line for each rejection of a write since a time, unless the clean runs have such rejections."""
+    calls = [call for call in list_rejections(trace.calls) if call.at_s >= since_s and call.verb not in READS]
+    if not calls:
+        return []
+    usual = {(call.verb, call.target.resource) for clean in baseline.traces for call in list_rejections(clean.calls)}
+    targets = {problem.target for problem in find_rejections(trace, calls, objects)}
+    new = (call for call in calls if call.target in targets and (call.verb, call.target.resource) not in usual)
+    return [(call.at_s, describe_rejection(call)) for call in new]
+
+
 def find_stuck_deletions(objects: Snapshot) -> Iterator[Problem]:
     """Yield a problem for each terminating object that waits for a finalizer which is not Kubernetes' own."""
     for ref, obj in objects.items():
@@ -140,8 +151,12 @@ def find_problems(trace: Trace, step: int, objects: Snapshot) -> Iterator[Proble
 
 def describe_leftovers(baseline: Baseline, trace: Trace, step: int, objects: Snapshot) -> Iterator[Problem]:
     """Yield a problem for each object that the deletions of a step should have removed."""
-    for ref in find_leftovers(baseline, trace, step, objects):
-        yield Problem("leftover", ref, f"{ref} is left behind after the resource that it was created for is deleted")
+    return map(describe_leftover, find_leftovers(baseline, trace, step, objects))
+
+
+def describe_leftover(ref: Ref, owner: str = "the resource that it was created for") -> Problem:
+    """Return the problem of an object that outlives its owner."""
+    return Problem("leftover", ref, f"{ref} is left behind after {owner} is deleted")
 
 
 def is_unavoidable(problem: Problem, trace: Trace) -> bool:

@@ -66,7 +66,7 @@ def find_unapplied(objects: Snapshot, trace: Trace, wanted: Expected, earlier: E
     ]
     if _count_extra_pods(found) == 0:  # The operator is free to choose which pods it keeps.
         found = [item for item in found if (item.aspect, item.target.resource) != ("count", "pods")]
-    if any(_blocks_rollout(ref, obj) for ref, obj in listed):
+    if any(blocks_rollout(ref, obj) for ref, obj in listed):
         found = [item for item in found if not item.path.startswith("status.") and item.target.resource != "pods"]
     return [
         item
@@ -84,7 +84,7 @@ def _count_extra_pods(found: Sequence[Difference]) -> int:
     return sum(int(item.actual) - int(item.expected) for item in pods)
 
 
-def _blocks_rollout(ref: Ref, obj: JsonObject) -> bool:
+def blocks_rollout(ref: Ref, obj: JsonObject) -> bool:
     """Return whether an object is an unready pod of a StatefulSet, which Kubernetes does not roll back."""
     is_member = health.is_server(ref, obj) and (meta.controller_of(obj) or {}).get("kind") == "StatefulSet"
     return is_member and bool(health.explain_unready(obj))

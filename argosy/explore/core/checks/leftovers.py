@@ -22,21 +22,29 @@ def find_leftovers(baseline: Baseline, trace: Trace, step: int, objects: Mapping
     edits = [edit for edit in trace.edits if edit.step <= step and is_custom(edit.target)]
     if not any(edit.verb == "delete" and edit.step == step for edit in edits):
         return
-    if any(edit.target in objects or _asks_to_keep(edit.content) for edit in edits):
+    if any(edit.target in objects or asks_to_keep(edit.content) for edit in edits):
         return
     first = max(1, min(edit.step for edit in edits))
     created = {item.target for item in trace.effects if item.action == "created" and first <= item.step <= step}
     created -= {item.target for item in trace.effects if item.step < first} | {edit.target for edit in trace.edits}
     # An object that the operator updates on a deletion, such as a shared table, is kept on purpose.
     created -= {call.target for call in trace.calls if call.step == step and call.is_change}
+    yield from select_leftovers(baseline, trace, created, objects)
+
+
+def select_leftovers(
+    baseline: Baseline, trace: Trace, created: set[Ref], objects: Mapping[Ref, JsonObject]
+) -> Iterator[Ref]:
+    """Yield those of the `created` objects that still exist, and are neither rightly kept nor about to go."""
     for ref in sorted(created & objects.keys()):
         obj = objects[ref]
-        is_kept = holds_data(baseline.names.of(ref, trace), baseline) or is_record(ref, obj) or _asks_to_keep(obj)
+        is_kept = holds_data(baseline.names.of(ref, trace), baseline) or is_record(ref, obj) or asks_to_keep(obj)
         if not (is_kept or meta.is_deleting(obj) or baseline.is_ignored(ref) or _has_valid_owner(ref, obj, trace)):
             yield ref
 
 
-def _asks_to_keep(obj: JsonObject) -> bool:
+def asks_to_keep(obj: JsonObject) -> bool:
+    """Return whether an object's spec or annotations say that something is to outlive a deletion."""
     return bool(_KEEP.search(repr([obj.get("spec"), meta.annotations(obj)])))
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Sequence
+from itertools import pairwise
 from typing import Final
 
 from argosy.explore.core import health
@@ -13,6 +14,8 @@ from argosy.explore.core.trace import Trace
 MIN_RECURRENCES: Final = 3
 RECENT_SHARE: Final = 1 / 3
 """With exponential backoff, the latest attempt comes about halfway between the first one and now, or later."""
+MAX_SILENT_GAPS: Final = 3
+"""An error has ended once it has been absent for this many times its longest gap, and a second."""
 MAX_WORDS: Final = 16
 MAX_QUOTED_CHARS: Final = 400
 ROUTINE: Final = re.compile(r"has been modified|already exists|Operation cannot be fulfilled|leaderelection")
@@ -53,24 +56,35 @@ def list_known(traces: Iterable[Trace]) -> set[Signature]:
 
 def find_recurring(lines: Iterable[Line], now_s: float, known: Collection[Signature] = ()) -> list[str]:
     """Return the latest line of each error that is not `known` and still recurs, the most telling first."""
+    return [text for text, count in count_recurring(select_errors(lines, known), now_s) if count >= MIN_RECURRENCES]
+
+
+def select_errors(lines: Iterable[Line], known: Collection[Signature]) -> list[Line]:
+    """Return the lines with errors that are not `known`."""
+    return [(at_s, text) for at_s, text in lines if is_error(text) and sign(text) not in known]
+
+
+def count_recurring(lines: Iterable[Line], now_s: float) -> list[tuple[str, int]]:
+    """Return the latest line and the count of each message that has been repeated and may be again."""
     groups: dict[Signature, list[Line]] = {}
     for at_s, text in lines:
-        if is_error(text) and (signature := sign(text)) not in known:
-            groups.setdefault(signature, []).append((at_s, text))
+        groups.setdefault(sign(text), []).append((at_s, text))
     found = []
     for _, group in sorted(groups.items()):
         first_s, last_s = group[0][0], group[-1][0]
         # A burst, such as one line for each of several objects, is no series of attempts.
-        moments = {round(at_s, 1) for at_s, _ in group}
-        if len(moments) >= MIN_RECURRENCES and last_s - first_s >= RECENT_SHARE * (now_s - first_s):
-            found.append(group[-1][1])
-    return sorted(found, key=lambda text: not _EXCEPTION.match(text))
+        gaps = [later - earlier for earlier, later in pairwise(sorted({round(at_s, 1) for at_s, _ in group}))]
+        is_recent = last_s - first_s >= RECENT_SHARE * (now_s - first_s)
+        if gaps and is_recent and now_s - last_s <= MAX_SILENT_GAPS * max(gaps) + 1:
+            found.append((group[-1][1], len(gaps) + 1))
+    return sorted(found, key=lambda item: not _EXCEPTION.match(item[0]))
 
 
 def describe(fault: str, step: int, texts: Sequence[str]) -> Failure:
-    """Return the failure for a `panic` or a `logged-error`, which quotes the first of the lines."""
+    """Return the failure for a `panic`, a `logged-error` or a `rejected` write. It quotes the first line."""
     first, *others = (" ".join(text.split())[:MAX_QUOTED_CHARS] for text in texts)
-    detail = f"the operator {'panics' if fault == 'panic' else 'keeps logging an error'}: {first.rstrip('.')}"
+    opening = {"panic": "the operator panics: ", "logged-error": "the operator keeps logging an error: "}
+    detail = opening.get(fault, "at every attempt, ") + first.rstrip(".")
     return Failure("problem", step, detail=detail, output=others[:2], cause=(fault, *sign(texts[0])))
 
 

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks import clean_run, kept
+from argosy.explore.core.checks.deletions import plan_deletions
 from argosy.explore.core.checks.inputs import Sample, aim, find_input, is_target, list_samples, merge_steps
 from argosy.explore.core.checks.spec_changes import Change, is_changeable, list_changes, select_spec, split_update
 from argosy.explore.core.points import Point
@@ -40,13 +41,15 @@ def plan_checks(baseline: Baseline, *, has_upgrade: bool) -> Iterator[Point]:
     # A reconciliation that stops halfway may never get to the code that applies a change.
     blocked = clean_run.list_blocked(baseline)
     yield from (point for point in plan_updates(baseline) if not any(is_target(point, ref) for ref in blocked))
-    yield from _plan_spec_changes(trace, [sample for sample in samples if sample.ref not in blocked])
+    working = [sample for sample in samples if sample.ref not in blocked]
+    yield from _plan_spec_changes(trace, working)
+    yield from plan_deletions(trace, working)
     if samples:
         yield Point("restart", samples[0].complete)
         yield from _plan_child_points(baseline, samples[0].complete)
         yield from _plan_pod_failures(baseline, samples[0].complete)
         stuck = {problem.target for problem in clean_run.find_stuck_deletions(dict(trace.steps[-1].objects))}
-        yield from _plan_deletions(trace, [sample for sample in samples if sample.ref not in stuck])
+        yield from _plan_disturbed_deletions(trace, [sample for sample in samples if sample.ref not in stuck])
 
 
 def plan_updates(baseline: Baseline) -> Iterator[Point]:
@@ -166,7 +169,7 @@ def _plan_pod_failures(baseline: Baseline, step: int) -> list[Point]:
     return list(points.values())[:MAX_FAILED_PODS]
 
 
-def _plan_deletions(trace: Trace, samples: Sequence[Sample]) -> Iterator[Point]:
+def _plan_disturbed_deletions(trace: Trace, samples: Sequence[Sample]) -> Iterator[Point]:
     """Yield the points that disturb a deletion. Only an operator that uses finalizers can get those wrong."""
     finalized = [each for each in samples if meta.finalizers(dict(trace.steps[each.complete].objects)[each.ref])]
     for sample in {each.ref.resource: each for each in reversed(finalized)}.values():

@@ -1,4 +1,4 @@
-"""Applies the health rules once a run has settled: no panic, no recurring error and no loss of all pods.
+"""Applies the health rules once a step has settled: no panic, no lasting error or rejection, no loss of all pods.
 
 They come after a point's own check, so that a known finding keeps its ID.
 """
@@ -10,8 +10,10 @@ from typing import Final
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks import logs
+from argosy.explore.core.checks.clean_run import list_new_rejections
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.health import is_custom
+from argosy.explore.core.points import THROTTLED_REQUESTS
 from argosy.explore.run.world import RunFailed, World
 from argosy.host import RealClock
 from argosy.objects import meta
@@ -34,18 +36,42 @@ def require_no_new_panic(world: World, baseline: Baseline, since_s: float) -> No
 async def require_no_new_error(
     world: World, baseline: Baseline, since_s: float, patience_s: float, report_idle: Callable[[Failure | None], None]
 ) -> None:
-    """Raise RunFailed if an error that the clean runs lack recurs until the patience has run out."""
-    known = logs.list_known(baseline.traces)
-    deadline_s = world.activity.elapsed_s + patience_s
-    while found := logs.find_recurring(world.read_problems(since_s), RealClock.now(), known):
-        if any(map(logs.is_excused, found)):
+    """Raise RunFailed if an error or a rejection that the clean runs lack recurs until the patience has run out."""
+    began_s, deadline_s, throttled = 0.0, 0.0, -1
+    while True:
+        if throttled != world.tracer.throttled and (throttled < 0 or world.tracer.throttled <= THROTTLED_REQUESTS):
+            # The errors that a fault still causes do not count.
+            throttled = world.tracer.throttled
+            began_s, deadline_s = RealClock.now(), world.activity.elapsed_s + patience_s
+        errors, rejections = _list_new_problems(world, baseline, since_s)
+        now_s = RealClock.now()
+        logged = logs.count_recurring(errors, now_s)
+        # The lines of one traceback belong together, so an excuse in one of them covers all.
+        if any(logs.is_excused(text) for text, _ in logged):
+            logged = []
+        rejected = logs.count_recurring(rejections, now_s)
+        if not logged and not rejected:
             return
         if world.activity.elapsed_s > deadline_s:
-            raise RunFailed(logs.describe("logged-error", world.tracer.step, found))
+            current = {text for at_s, text in (*errors, *rejections) if at_s > began_s}
+            for fault, found in (("logged-error", logged), ("rejected", rejected)):
+                if texts := [text for text, count in found if count >= logs.MIN_RECURRENCES and text in current]:
+                    raise RunFailed(logs.describe(fault, world.tracer.step, texts))
+            return
         report_idle(None)
         next_s = world.activity.elapsed_s + POLL_S
         while world.activity.elapsed_s < next_s:
             await world.activity.next_tick()
+
+
+def list_new_signatures(world: World, baseline: Baseline) -> list[logs.Signature]:
+    """Return the errors and rejections of a whole run that the clean runs lack."""
+    return sorted({logs.sign(text) for lines in _list_new_problems(world, baseline, 0.0) for _, text in lines})
+
+
+def _list_new_problems(world: World, baseline: Baseline, since_s: float) -> tuple[list[logs.Line], list[logs.Line]]:
+    errors = logs.select_errors(world.read_problems(since_s), logs.list_known(baseline.traces))
+    return errors, list_new_rejections(baseline, world.trace, since_s, dict(world.objects.snapshot()))
 
 
 def require_no_outage(world: World, baseline: Baseline) -> None:

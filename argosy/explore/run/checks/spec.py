@@ -1,4 +1,7 @@
-"""Checks that "A, then B" equals "B alone", and that the operator returns to A afterwards, even if B is bad."""
+"""Checks that "A, then B" equals "B alone", and that the operator returns to A afterwards, even if B is bad.
+
+Likewise, creating and deleting a sample must equal never having created it.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import clean_run, effects, history
+from argosy.explore.core.checks import clean_run, deletions, effects, history
 from argosy.explore.core.checks.history import Expected
 from argosy.explore.core.checks.inputs import find_input, is_target, merge_steps
 from argosy.explore.core.checks.named_objects import INVENTED_NAME, build_placeholders
@@ -39,12 +42,14 @@ class _Moment(NamedTuple):
 
 
 async def play_reference(branch: Branch) -> None:
-    """Write the net effect of some steps, with the point's change if it has one, and add the result to the trace."""
+    """Write the net effect of some steps, with the point's change or deletion, and add the result to the trace."""
     assert branch.job.merged_steps is not None
     edits = merge_steps(branch.baseline.traces[0], *branch.job.merged_steps)
     if edits is None:
         raise NotApplicable
     await _create_placeholders(branch)
+    if branch.point.fault == "deletion":
+        edits = [edit for edit in edits if not is_target(branch.point, edit.target)]
     await branch.write(
         replace(edit, content=change_object(branch, edit.content))
         if branch.point.field and is_target(branch.point, edit.target)
@@ -66,6 +71,27 @@ async def check_update(branch: Branch) -> None:
         raise NotApplicable
 
 
+async def check_deletion(branch: Branch) -> None:
+    """Delete one sample, and fail if something of it remains that a run without the sample lacks."""
+    world = branch.world
+    sample = find_input(branch.baseline.traces[0], branch.point)
+    if sample is None or not branch.job.reference_file:
+        raise NotApplicable
+    before = Expected(branch.baseline, branch.point.step)
+    without = await _read_reference(branch)
+    await world.api.delete(branch.find_target()[1])
+    await branch.settle()
+    if sample.target in branch.objects:
+        raise NotApplicable  # A finalizer may protect it for as long as the other samples use it.
+
+    def find_failure() -> Failure | None:
+        return branch.describe_problems(
+            [*deletions.find_remains(branch.objects, world.trace, sample, before, without)]
+        )
+
+    await _require(branch, find_failure, before)
+
+
 async def check_change(branch: Branch) -> None:
     """Change one field and change it back, and fail if either has the wrong result."""
     sample = find_input(branch.baseline.traces[0], branch.point)
@@ -85,12 +111,19 @@ async def check_change(branch: Branch) -> None:
     if unhealthy is None and alone is not None:
         unhealthy = await _find_ignored(branch, sample, alone)
     before = branch.objects.get(sample.target, {})
-    if await _update(branch, changed, sample.content):
+    undone_s = RealClock.now()
+    if is_undone := await _update(branch, changed, sample.content):
         for obj in placeholders:  # The operator may have labelled it, which would make it a leftover.
             await branch.world.api.delete_if_present(obj)
         await _require_undone(branch, sample.target, before, usual, alone)
     if unhealthy is not None:
         raise RunFailed(unhealthy)
+    # An operator may rightly complain if it refuses to go back, or about a pod that Kubernetes does not roll back.
+    is_stuck = any(history.blocks_rollout(*item) for item in branch.objects.items())
+    if is_undone and not is_stuck and not history.is_refused(branch.objects.get(sample.target, {}), before):
+        await health.require_no_new_error(
+            branch.world, branch.baseline, undone_s, branch.patience_s, branch.report_idle
+        )
 
 
 async def _create_placeholders(branch: Branch) -> list[JsonObject]:
@@ -196,10 +229,14 @@ async def _update(branch: Branch, old: JsonObject, new: JsonObject) -> bool:
     return True
 
 
+async def _read_reference(branch: Branch) -> Expected:
+    traces = await read_traces(branch.job.reference_file)
+    return Expected(Baseline(traces, branch.job.settings.ignored, branch.baseline), -1)
+
+
 async def _require_applied(branch: Branch, ref: Ref, earlier: Expected) -> Expected | None:
     """Wait for the state of the reference runs and return it. Return None if their spec does not work at all."""
-    traces = await read_traces(branch.job.reference_file)
-    alone = Expected(Baseline(traces, branch.job.settings.ignored, branch.baseline), -1)
+    alone = await _read_reference(branch)
     if not history.is_workable(ref, alone, earlier):
         return None
 

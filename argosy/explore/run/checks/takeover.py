@@ -21,6 +21,7 @@ _CHECKS: Final[dict[str, Callable[[Branch], Awaitable[None]]]] = {
     "write-loop": clean_run.check_write_loop,
     "panic": clean_run.check_panic,
     "logged-error": clean_run.check_logged_error,
+    "deletion": spec.check_deletion,
     "update": spec.check_update,
     "spec-change": spec.check_change,
     "bad-value": spec.check_change,
@@ -92,7 +93,7 @@ async def _run_check(branch: Branch) -> None:
     world = branch.world
     began_s = RealClock.now()
     await _CHECKS[point.fault](branch)
-    if point.check in ("clean-run", "upgrade") or branch.allows_exit:
+    if (point.check in ("clean-run", "upgrade") and point.fault != "deletion") or branch.allows_exit:
         return
     health.require_no_new_panic(world, branch.baseline, began_s)
     if point.fault == "restart":

@@ -25,6 +25,7 @@ def plan(trace: Trace) -> list[str]:
         ("KeyError: 'defaults'", BACKOFF, True),
         (ERROR, BACKOFF[:4], False),
         (ERROR, [12, 12, 12], False),
+        (ERROR, [0, 1, 2, 3, 4, 5], False),
         ('{"level":"info","error":null}', BACKOFF, False),
         ("ERROR the object has been modified", BACKOFF, False),
     ],

@@ -45,6 +45,7 @@ def test_a_lone_resource_gets_spec_changes_and_a_restart() -> None:
     assert list(plan_checks(Baseline([install()]), has_upgrade=False)) == [
         *(aim("spec-change", 1, WEB, "spec/size", value) for value in ("", "2", "0")),
         aim("bad-value", 1, WEB, "spec/size", "-1"),
+        aim("deletion", 1, WEB),
         Point("restart", 1),
     ]
 
