@@ -6,6 +6,7 @@ Only a run can show which objects the operator creates itself, and which samples
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
@@ -16,9 +17,12 @@ from argosy.explore.core.checks import clean_run, logs
 from argosy.explore.core.trace import Ref, Trace
 from argosy.explore.run.job import Outcome
 from argosy.explore.settings import Action, Identity, Settings, identify
+from argosy.objects import meta
 
 MAX_TRIAL_RUNS: Final = 10
 MAX_PLACEHOLDER_ROUNDS: Final = 3
+MAX_ADDED_PODS: Final = 12
+"""How many pods the tentative samples may have together. Every run has to start and stop them twice."""
 MAX_REASON_CHARS: Final = 200
 _ABOUT_CONTENT: Final = re.compile(r"secret|config ?map|\bkey\b|cert|\bpem\b|pars(e|ing)|decod|unmarshal", re.I)
 
@@ -114,8 +118,23 @@ class Selection:
                 groups.insert(0, [each for each in group if each not in rejected])
             elif problems and len(group) > 1:
                 groups += [group[: len(group) // 2], group[len(group) // 2 :]]
+            elif costly := self._select_costly(group, trace):
+                groups.insert(0, [each for each in group if each not in costly])
             else:
                 self._kept, self._trace = [*self._kept, *group], trace
+
+    def _select_costly(self, group: Sequence[Identity], trace: Trace) -> list[Identity]:
+        """Return the tentative samples with the most pods, so that the others stay within the limit."""
+        pods = _count_pods(trace)
+        tentative = self._settings.tentative
+        total = sum(pods[each] for each in self._kept if each in tentative)
+        costly = []
+        for each in sorted((each for each in group if each in tentative), key=pods.__getitem__):
+            total += pods[each]
+            if pods[each] and total > MAX_ADDED_PODS:
+                costly.append(each)
+                self._reasons[each] = "its pods would slow down every run; list it first under `samples` to test it"
+        return costly
 
     def _is_child(self, sample: Identity, trace: Trace) -> bool:
         is_child = sample in self._settings.tentative and any(
@@ -186,6 +205,21 @@ def _list_created(trace: Trace) -> set[Identity]:
     refs = {call.target for call in trace.calls if call.verb == "create" and not call.subresource}
     refs |= {item.target for item in trace.effects if item.action == "created"}
     return set(map(_identify, refs | {ref for ref, _ in trace.overwritten}))
+
+
+def _count_pods(trace: Trace) -> Counter[Identity]:
+    """Return how many pods each object owns, directly or not."""
+    objects = {meta.uid(obj): (ref, obj) for step in trace.steps[-1:] for ref, obj in step.objects}
+    counts: Counter[Identity] = Counter()
+    for ref, obj in objects.values():
+        owners: set[str] = set()
+        while ref.resource == "pods" and (own := meta.owner_references(obj)):
+            if (uid := str(own[0].get("uid"))) in owners or uid not in objects:
+                break
+            owners.add(uid)
+            obj = objects[uid][1]
+        counts.update(_identify(objects[uid][0]) for uid in owners)
+    return counts
 
 
 def _select_missed(placeholders: Sequence[Identity], trace: Trace) -> list[Identity]:

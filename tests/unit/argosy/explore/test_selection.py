@@ -6,7 +6,7 @@ from collections.abc import Callable
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Call, Effect, Ref, Step, Trace
 from argosy.explore.run.job import Outcome
-from argosy.explore.selection import MAX_TRIAL_RUNS, Selection
+from argosy.explore.selection import MAX_ADDED_PODS, MAX_TRIAL_RUNS, Selection
 from argosy.explore.settings import Action, Settings, identify
 
 Operator = Callable[[set[str], Outcome], None]
@@ -95,3 +95,15 @@ def test_a_placeholder_whose_content_is_rejected_is_withdrawn() -> None:
     settings, notes, _ = choose(operator, "App", named="Secret")
     assert list_kinds(settings.setup) == []
     assert "--setup" in notes
+
+
+def test_the_samples_with_the_most_pods_are_left_out() -> None:
+    def operator(kinds: set[str], outcome: Outcome) -> None:
+        objects = outcome.trace.steps[-1].objects
+        for kind in kinds:
+            objects.append((refer(kind), {"metadata": {"uid": kind}}))
+            for number in range({"App": 20, "Large": MAX_ADDED_PODS, "Small": 1}[kind]):
+                pod = {"metadata": {"uid": f"{kind}{number}", "ownerReferences": [{"uid": kind}]}}
+                objects.append((Ref("Pod", "pods", "default", f"{kind}{number}"), pod))
+
+    assert list_kinds(choose(operator, "App", "Large Small")[0].actions) == ["App", "Small"]
