@@ -127,6 +127,27 @@ async def discover_all_versions(client: Documents) -> Discovery:
     return Discovery(tuple(found), tuple(stale))
 
 
+async def discover_group(client: Documents, name: str) -> list[ApiResource]:
+    """Return the resources of one named API group, once for each version, or none if the group is not served.
+
+    Raises ApiError if the group or one of its versions cannot be read.
+    """
+    try:
+        group = await client.get_raw(f"/apis/{name}")
+    except errors.ApiError as error:
+        if error.code == 404:
+            return []
+        raise
+    found: list[ApiResource] = []
+    stale: list[str] = []
+    listed = {"groups": [{"name": name, "versions": group.get("versions") or ()}]}
+    for item in await _aggregate(client, "/apis", listed):
+        _collect_group(item, found, stale)
+    if stale:
+        raise errors.unavailable(f"cannot discover the resources of {', '.join(stale)}")
+    return found
+
+
 async def _aggregate(client: Documents, path: str, document: JsonObject) -> list[JsonObject]:
     """Return aggregated discovery's list of API groups, built by fetching each group version in `document`.
 

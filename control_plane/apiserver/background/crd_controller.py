@@ -27,7 +27,7 @@ from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion, com
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
-from argosy.control_plane.apiserver.state.resources import ServedResource, etcd_key_prefix
+from argosy.control_plane.apiserver.state.resources import CRD_GROUP_INDEX, ServedResource, etcd_key_prefix
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema.structural.compiled import CustomResourceSchema
 from argosy.kinds.extensions.custom_resource_definition import (
@@ -134,6 +134,8 @@ class CrdController:
                 self._schedule_retry(name, type(error).__name__)
             else:
                 self._retry_s.pop(name, None)
+            if self._pending:
+                await asyncio.sleep(0)  # After a reload, all CRDs are pending and none needs a request to etcd.
 
     def _schedule_retry(self, name: str, reason: str) -> None:
         backoff_s = self._retry_s.get(name, INITIAL_RETRY_DELAY_S)
@@ -158,10 +160,10 @@ class CrdController:
         crd = entry.obj
         now = rfc3339(self._context.host.clock.now())
         if not meta.is_deleting(crd) and names.needs_name_check(crd):
-            wanted = names.compute_names_status(crd, self._others(crd), now)
+            wanted = names.compute_names_status(crd, self._others(name), now)
             if _differs(wanted, meta.status(crd)):
                 await self._status.write(crd, wanted)
-                self._revisit_group(crd)
+                self._revisit_group(name)
                 return
         if conditions.is_true(crd, NAMES_ACCEPTED_CONDITION) or conditions.is_true(crd, ESTABLISHED_CONDITION):
             await self._serve(name, crd)
@@ -189,21 +191,18 @@ class CrdController:
         found = self._context.resources.storage_resource(str(spec.get("group", "")), plural)
         return found if found is not None and found.custom_codec is not None else None
 
-    def _others(self, crd: JsonObject) -> list[JsonObject]:
+    def _others(self, name: str) -> list[JsonObject]:
+        """Return the other CRDs in the API group of the CRD called `name`."""
         assert self._crds is not None
-        group = meta.spec(crd).get("group")
-        return [
-            entry.obj
-            for entry in self._crds.cache.select()
-            if entry.key != meta.name(crd) and meta.spec(entry.obj).get("group") == group
-        ]
+        group = self._crds.cache.iter_entries(field=CRD_GROUP_INDEX, value=name.partition(".")[2])
+        return [entry.obj for entry in group if entry.key != name]
 
-    def _revisit_group(self, crd: JsonObject) -> None:
-        """Requeue the other CRDs in the API group of `crd` whose NamesAccepted condition is not true.
+    def _revisit_group(self, name: str) -> None:
+        """Requeue the other CRDs in a CRD's API group whose NamesAccepted condition is not true.
 
-        A change to `crd` may have freed a name that one of those CRDs requested.
+        A change to the CRD called `name` may have freed a name that one of those CRDs requested.
         """
-        for other in self._others(crd):
+        for other in self._others(name):
             if not conditions.is_true(other, NAMES_ACCEPTED_CONDITION):
                 self._pending[meta.name(other)] = None
 
@@ -260,13 +259,7 @@ class CrdController:
             self._context.resources.remove(kind.group, kind.plural)
             self._context.feeder.remove_cache(current[3])
             log.info("stopped serving a custom resource", name=name)
-        assert self._crds is not None
-        group = name.partition(".")[2]
-        for entry in self._crds.cache.select():
-            if meta.spec(entry.obj).get("group") == group and not conditions.is_true(
-                entry.obj, NAMES_ACCEPTED_CONDITION
-            ):
-                self._pending[entry.key] = None
+        self._revisit_group(name)
 
 
 def _serve_version(

@@ -6,13 +6,13 @@ The formats are apimachinery meta/v1 (APIVersions, APIGroupList, APIResourceList
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Sequence
 from typing import Final
+from weakref import WeakKeyDictionary
 
 import orjson
 
-from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedGroup, ServedResource
 from argosy.discovery import storage_version_hash
 from argosy.kinds.kind import Subresource
 from argosy.objects.types import JsonObject
@@ -41,22 +41,21 @@ GROUP_ORDER: Final = (
 
 
 class DiscoveryDocuments:
-    """Builds discovery documents on demand and caches them until the set of served resources changes."""
+    """Builds this server's own discovery documents on demand, and caches each group's until that group changes.
+
+    `merged_discovery.MergedDiscovery` joins the groups into the documents that list all of them.
+    """
 
     def __init__(self, resources: ResourceRegistry, address: str) -> None:
         self._resources = resources
         self._address = address
-        self._cached: dict[str, bytes] = {}
-        self._generation = resources.generation
+        self._lists: WeakKeyDictionary[ServedGroup, dict[str, bytes]] = WeakKeyDictionary()
+        self._aggregated: WeakKeyDictionary[ServedGroup, dict[str, orjson.Fragment]] = WeakKeyDictionary()
 
-    def _refresh(self) -> None:
-        if self._generation != self._resources.generation:
-            self._generation = self._resources.generation
-            self._cached.clear()
-
-    def _encode_and_cache(self, name: str, value: JsonObject) -> bytes:
-        body = self._cached[name] = orjson.dumps(value)
-        return body
+    @property
+    def generation(self) -> int:
+        """A number that changes whenever a document may have changed."""
+        return self._resources.generation
 
     def groups(self) -> list[tuple[str, Sequence[str]]]:
         """Return the groups other than the core group, with their versions, in upstream's order."""
@@ -67,100 +66,39 @@ class DiscoveryDocuments:
 
     def core_versions_json(self) -> bytes:
         """Return the body of GET /api."""
-        return self._cached.get("/api") or self._encode_and_cache(
-            "/api",
-            {
-                "kind": "APIVersions",
-                "versions": ["v1"],
-                "serverAddressByClientCIDRs": [{"clientCIDR": "0.0.0.0/0", "serverAddress": self._address}],
-            },
-        )
+        addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": self._address}]
+        return orjson.dumps({"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": addresses})
 
-    def group_list_json(self) -> bytes:
-        """Return the body of GET /apis."""
-        self._refresh()
-        return self._cached.get("/apis") or self._encode_and_cache(
-            "/apis",
-            {
-                "kind": "APIGroupList",
-                "apiVersion": "v1",
-                "groups": [_group(group, versions) for group, versions in self.groups()],
-            },
-        )
-
-    def group_json(self, name: str) -> bytes | None:
-        """Return the body of GET /apis/GROUP, or None if the group is not served."""
-        versions = self._resources.versions_by_group().get(name)
-        if not name or versions is None:
-            return None
-        return orjson.dumps({"kind": "APIGroup", "apiVersion": "v1", **_group(name, versions)})
+    def versions_of(self, group: str) -> Sequence[str]:
+        """Return the versions of a group, with the preferred one first, or none if it is not served."""
+        return self._resources.group(group).versions
 
     def resource_list_json(self, group: str, version: str) -> bytes | None:
         """Return the body of GET /api/v1 or /apis/GROUP/VERSION, or None if the group version is not served."""
-        self._refresh()
-        key = f"{group}/{version}"
-        if key in self._cached:
-            return self._cached[key]
-        served = [item for item in self._resources.discoverable() if (item.group, item.version) == (group, version)]
-        if not served:
+        served = self._resources.group(group)
+        if version not in served.versions:
             return None
-        listed: list[JsonObject] = []
-        for item in sorted(served, key=lambda one: one.plural):
-            listed.append(_resource(item))
-            listed += [
-                _subresource(item, sub) for sub in sorted(item.kind.served_subresources, key=lambda one: one.name)
-            ]
-        return self._encode_and_cache(
-            key,
-            {
-                "kind": "APIResourceList",
-                "apiVersion": "v1",
-                "groupVersion": f"{group}/{version}" if group else version,
-                "resources": listed,
-            },
-        )
-
-    def aggregated_json(self, core: bool, version: str) -> tuple[bytes, str]:
-        """Return (body, ETag) of aggregated discovery for /api (if `core`) or /apis. `version` is v2 or v2beta1."""
-        self._refresh()
-        key = f"aggregated/{core}/{version}"
-        body = self._cached.get(key)
-        if body is None:
-            found = self._resources.versions_by_group()
-            pairs = [("", found.get("", []))] if core else self.groups()
-            body = self._encode_and_cache(
-                key,
-                {
-                    "kind": "APIGroupDiscoveryList",
-                    "apiVersion": f"apidiscovery.k8s.io/{version}",
-                    "metadata": {},
-                    "items": [self._aggregated_group(group, versions) for group, versions in pairs],
-                },
+        cached = self._lists.setdefault(served, {})
+        if version not in cached:
+            listed: list[JsonObject] = []
+            for item in served.discoverable(version):
+                subresources = sorted(item.kind.served_subresources, key=lambda one: one.name)
+                listed += [_resource(item), *(_subresource(item, sub) for sub in subresources)]
+            name = f"{group}/{version}" if group else version
+            cached[version] = orjson.dumps(
+                {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": name, "resources": listed}
             )
-        return body, '"' + hashlib.sha256(body).hexdigest().upper() + '"'
+        return cached[version]
 
-    def _aggregated_group(self, group: str, versions: Sequence[str]) -> JsonObject:
-        metadata: JsonObject = {"creationTimestamp": None}
-        if group:
-            metadata["name"] = group
-        result: JsonObject = {"metadata": metadata, "versions": []}
-        for version in versions:
-            served = [
-                item for item in self._resources.discoverable() if (item.group, item.version) == (group, version)
-            ]
-            result["versions"].append(
-                {
-                    "version": version,
-                    "resources": [_aggregated_resource(item) for item in sorted(served, key=lambda one: one.plural)],
-                    "freshness": "Current",
-                }
-            )
-        return result
-
-
-def _group(name: str, versions: Sequence[str]) -> JsonObject:
-    listed = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
-    return {"name": name, "versions": listed, "preferredVersion": listed[0]}
+    def aggregated_version(self, group: str, version: str) -> orjson.Fragment:
+        """Return the JSON of a served group version's entry in aggregated discovery."""
+        served = self._resources.group(group)
+        cached = self._aggregated.setdefault(served, {})
+        if version not in cached:
+            resources = [_aggregated_resource(item) for item in served.discoverable(version)]
+            entry = {"version": version, "resources": resources, "freshness": "Current"}
+            cached[version] = orjson.Fragment(orjson.dumps(entry))
+        return cached[version]
 
 
 def _storage_hash(served: ServedResource) -> str:

@@ -14,6 +14,7 @@ from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import FieldGetter, ResourceCache
 from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
 from argosy.kinds.kind import Kind, ServedVersion, Subresource
+from argosy.objects import meta
 from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
 from argosy.objects.types import JsonObject
 from argosy.versions import current as current_features
@@ -23,6 +24,13 @@ INDEXED_FIELDS: Final = {
     ("", "persistentvolumeclaims"): (SELECTED_NODE_FIELD,),
     ("", "persistentvolumes"): (PV_NODE_FIELD,),
 }
+CRD_GROUP_INDEX: Final = "spec.group"
+_UNSELECTABLE_INDEXES: Final[dict[tuple[str, str], dict[str, FieldGetter]]] = {
+    ("apiextensions.k8s.io", "customresourcedefinitions"): {
+        CRD_GROUP_INDEX: lambda crd: str(meta.spec(crd).get("group", ""))
+    },
+}
+"""Indexes for the server's own use, on fields that a field selector cannot name."""
 
 
 def etcd_key_prefix(kind: Kind) -> str:
@@ -138,6 +146,27 @@ class ServedResource:
         return {**self.conversion.from_storage(obj), "apiVersion": self.api_version}
 
 
+@dataclass(frozen=True, eq=False)
+class ServedGroup:
+    """The served resources of one API group. A change replaces this object, so derived data can be keyed by it."""
+
+    resources: tuple[ServedResource, ...] = ()
+
+    @cached_property
+    def versions(self) -> Sequence[str]:
+        """The versions that discovery lists, in Kubernetes' priority order."""
+        found = dict.fromkeys(served.version for served in self.resources if served.is_discoverable)
+        return sorted(found, key=version_sort_key)
+
+    def discoverable(self, version: str) -> list[ServedResource]:
+        """Return the resources that discovery lists in a version, sorted by name."""
+        found = (served for served in self.resources if served.version == version and served.is_discoverable)
+        return sorted(found, key=lambda served: served.plural)
+
+
+_NO_GROUP: Final = ServedGroup()
+
+
 class ResourceRegistry:
     """The served resources, keyed by (group, version, plural) and iterated in registration order."""
 
@@ -145,7 +174,9 @@ class ResourceRegistry:
         self._table: dict[tuple[str, str, str], ServedResource] = {}
         self._by_kind: dict[tuple[str, str, str], ServedResource] = {}
         self._stored: dict[tuple[str, str], ServedResource] = {}
-        self._groups: dict[str, list[str]] | None = None
+        self._by_prefix: dict[str, list[ServedResource]] = {}
+        self._groups: dict[str, ServedGroup] = {}
+        self._versions: dict[str, Sequence[str]] | None = None
         self.generation = 0
         """Incremented on every addition and removal, so that data derived from the table can be invalidated."""
         for kind in kinds:
@@ -160,7 +191,9 @@ class ResourceRegistry:
             for name in INDEXED_FIELDS.get((kind.group, kind.plural), ())
             if name in kind.fields
         }
-        cache = ResourceCache(etcd_key_prefix(kind), fields)
+        cache = ResourceCache(
+            etcd_key_prefix(kind), fields | _UNSELECTABLE_INDEXES.get((kind.group, kind.plural), {})
+        )
         stored = ServedResource(kind, kind.group, kind.version, None, cache)
         self._stored[kind.group, kind.plural] = stored
         if not current_features().serves(kind.group, kind.plural):
@@ -185,14 +218,22 @@ class ResourceRegistry:
     def remove(self, group: str, plural: str) -> None:
         """Stop serving a resource in all of its API versions."""
         self.generation += 1
-        self._groups = None
+        self._versions = None
         self._stored.pop((group, plural), None)
-        for table in (self._table, self._by_kind):
-            for key in [key for key, served in table.items() if (served.group, served.plural) == (group, plural)]:
-                del table[key]
+        resources = self._groups.pop(group, _NO_GROUP).resources
+        if kept := tuple(served for served in resources if served.plural != plural):
+            self._groups[group] = ServedGroup(kept)
+        for served in (served for served in resources if served.plural == plural):
+            del self._table[group, served.version, plural]
+            if self._by_kind.get((group, served.version, served.kind.kind)) is served:
+                del self._by_kind[group, served.version, served.kind.kind]
+            if others := [each for each in self._by_prefix.pop(served.cache.prefix) if each is not served]:
+                self._by_prefix[served.cache.prefix] = others
 
     def _register(self, served: ServedResource) -> None:
-        self._groups = None
+        self._versions = None
+        self._groups[served.group] = ServedGroup((*self.group(served.group).resources, served))
+        self._by_prefix.setdefault(served.cache.prefix, []).append(served)
         self._table[served.group, served.version, served.kind.plural] = served
         self._by_kind.setdefault((served.group, served.version, served.kind.kind), served)
 
@@ -225,22 +266,19 @@ class ResourceRegistry:
         """Iterate over all served resources, once for each API version."""
         return iter(self._table.values())
 
-    def discoverable(self) -> Iterator[ServedResource]:
-        """Iterate over the resources that are listed in the discovery documents."""
-        return (served for served in self._table.values() if served.is_discoverable)
+    def group(self, name: str) -> ServedGroup:
+        """Return the served resources of an API group, of which there may be none."""
+        return self._groups.get(name, _NO_GROUP)
+
+    def with_prefix(self, prefix: str) -> Sequence[ServedResource]:
+        """Return every group and version that serves the objects under an etcd key prefix."""
+        return self._by_prefix.get(prefix, ())
 
     def versions_by_group(self) -> Mapping[str, Sequence[str]]:
-        """Return the served groups in registration order, each with its versions in Kubernetes' priority order."""
-        if self._groups is None:
-            found: dict[str, list[str]] = {}
-            for served in self.discoverable():
-                versions = found.setdefault(served.group, [])
-                if served.version not in versions:
-                    versions.append(served.version)
-            for versions in found.values():
-                versions.sort(key=version_sort_key)
-            self._groups = found
-        return self._groups
+        """Return the groups that discovery lists, each with its versions in Kubernetes' priority order."""
+        if self._versions is None:
+            self._versions = {name: group.versions for name, group in self._groups.items() if group.versions}
+        return self._versions
 
 
 def version_sort_key(version: str) -> tuple[int, int, int]:

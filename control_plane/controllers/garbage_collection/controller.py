@@ -13,12 +13,19 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import OrderedDict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar, Final
 
 from argosy import logs
 from argosy.client import Resource
 from argosy.control_plane.controllers.base import Context, Controller, Loop
+from argosy.control_plane.controllers.common.api_changes import (
+    DISCOVERY_INTERVAL_S,
+    DISCOVERY_RETRY_S,
+    ApiChanges,
+    ChangedGroups,
+    discover_changes,
+)
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.garbage_collection.graph import (
     DELETE_KEY_PREFIX,
@@ -30,7 +37,7 @@ from argosy.control_plane.controllers.garbage_collection.graph import (
     blocks_owner_deletion,
     refers_to,
 )
-from argosy.discovery import NEWCOMERS, ApiResource, discover_all_versions, index_by_kind, keep_preferred_versions
+from argosy.discovery import ApiResource, Discovery, index_by_kind, keep_preferred_versions
 from argosy.informer import Handler, Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -42,9 +49,6 @@ MAX_ABSENT_OWNERS: Final = 500
 MAX_DELETED_UIDS: Final = 5000
 UNKNOWN_KIND_RETRY_S: Final = 30.0
 UNOBSERVED_RETRY_S: Final = 2.0
-DISCOVERY_INTERVAL_S: Final = 30.0
-"""The discovery interval, as upstream. A change to a CRD or an APIService triggers discovery immediately."""
-DISCOVERY_RETRY_S: Final = 1.0
 CACHE_SYNC_TIMEOUT_S: Final = 30.0
 
 
@@ -57,6 +61,13 @@ class _DeletedObject:
     def is_named_by(self, reference: JsonObject, namespace: str) -> bool:
         """Return whether an owner reference of an object in `namespace` was a valid reference to this object."""
         return reference.get("apiVersion") in self.api_versions and refers_to(reference, self.identity, namespace)
+
+
+@dataclass
+class _DiscoveredGroup:
+    kinds: dict[tuple[str, str], dict[str, ApiResource]] = field(default_factory=dict)
+    """The served resources, by group and kind, and then by version."""
+    sources: dict[ApiResource, Informer] = field(default_factory=dict)
 
 
 class GarbageCollector(Controller):
@@ -77,14 +88,12 @@ class GarbageCollector(Controller):
         """Owners known to be absent, cached so that each is looked up once rather than once per dependent."""
         self._deleted: OrderedDict[str, _DeletedObject] = OrderedDict()
         """The objects whose deletion an informer reported, by UID. They are gone, even if their CRD has gone too."""
-        self._unresolved: dict[str, None] = {}
-        """The UIDs of objects with an owner whose kind is not served. They are retried when the kinds change."""
+        self._unresolved: dict[str, set[str]] = {}
+        """The groups of an object's owners whose kinds are not served, by UID. It is retried when one changes."""
         self._informer_factory = context.informers
-        self._kinds: dict[tuple[str, str], dict[str, ApiResource]] = {}
-        """All served resources, by group and kind, and then by version."""
-        self._sources: dict[ApiResource, Informer] = {}
+        self._groups: dict[str, _DiscoveredGroup] = {}
         self._handlers: dict[ApiResource, Handler] = {}
-        self._changed = asyncio.Event()
+        self._changes = ApiChanges(context, self.discovery_interval_s)
         self._discovery_incomplete = False
         """Whether discovery failed for some API group."""
 
@@ -99,63 +108,54 @@ class GarbageCollector(Controller):
             await asyncio.sleep(DISCOVERY_RETRY_S)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CACHE_SYNC_TIMEOUT_S):
-                for source in list(self._sources.values()):
+                for source in [each for group in self._groups.values() for each in group.sources.values()]:
                     await source.wait_synced()
-        for kind in NEWCOMERS:
-            self._informer_factory.metadata_informer(*kind).add_handler(
-                added=self._api_changed,
-                updated=lambda _old, new: self._api_changed(new),
-                deleted=self._api_changed,
-            )
+        self._changes.watch()
         await super().run()
 
     def loops(self) -> tuple[Loop, ...]:
         """Return the background task that discovers new API resources to watch."""
         return (self._discovery_loop,)
 
-    def _api_changed(self, _evidence: JsonObject) -> None:
-        """Run discovery now, because an object suggests that the API has changed. Upstream waits for its period."""
-        if not self.config.upstream_timing:
-            self._changed.set()
-
     async def _discovery_loop(self) -> None:
-        """Run API discovery periodically, so that the garbage collector watches every resource that is served.
-
-        While discovery is incomplete, retry sooner with exponential backoff, because a new API group may not be
-        serving yet.
-        """
-        delay_s = DISCOVERY_INTERVAL_S
+        """Repeat API discovery, so that the garbage collector watches every resource that is served."""
         while True:
-            try:
-                async with asyncio.timeout(delay_s if self._discovery_incomplete else self.discovery_interval_s):
-                    await self._changed.wait()
-                delay_s = DISCOVERY_RETRY_S
-            except TimeoutError:
-                delay_s = min(2 * delay_s, DISCOVERY_INTERVAL_S)
-            self._changed.clear()
-            await self._discover()
+            groups = await self._changes.wait(is_incomplete=self._discovery_incomplete)
+            await self._discover(groups)
 
-    async def _discover(self) -> bool:
-        """Start informers for newly served resources and stop those of removed ones. Return False on failure."""
+    async def _discover(self, groups: ChangedGroups = None) -> bool:
+        """Start informers for the groups' new resources and stop those of removed ones. Return False on failure."""
         try:
-            found = await discover_all_versions(self._client)
+            found, groups = await discover_changes(self._client, groups)
         except ApiError as error:
             log.warning("API discovery failed", error=error.message)
+            self._discovery_incomplete = True
             return False
-        self._discovery_incomplete = bool(found.stale)
-        if (kinds := index_by_kind(found)) != self._kinds:
-            self._kinds = kinds
-            self._add([DELETE_KEY_PREFIX + uid for uid in self._unresolved])
+        if groups is None:
+            self._discovery_incomplete = bool(found.stale)
+        by_group: dict[str, list[ApiResource]] = {name: [] for name in (self._groups if groups is None else groups)}
+        for each in found.resources:
+            by_group.setdefault(each.group, []).append(each)
+        for name, resources in by_group.items():
+            await self._update_group(name, Discovery(tuple(resources), found.stale))
+        return True
+
+    async def _update_group(self, name: str, found: Discovery) -> None:
+        group = self._groups.setdefault(name, _DiscoveredGroup())
+        if (kinds := index_by_kind(found)) != group.kinds:
+            group.kinds = kinds
+            self._add([DELETE_KEY_PREFIX + uid for uid, awaited in self._unresolved.items() if name in awaited])
         wanted = {each: None for each in keep_preferred_versions(found).resources if is_collectable(each)}
         for each in wanted:
-            if each not in self._sources:
+            if each not in group.sources:
                 informer = self._informer_factory.metadata_informer(each.group, each.version, each.plural)
-                self._sources[each] = informer
+                group.sources[each] = informer
                 self._watch(each, informer)
-        for each in [each for each in self._sources if each not in wanted]:
+        for each in [each for each in group.sources if each not in wanted]:
             if f"{each.group}/{each.version}" not in found.stale:
                 await self._stop_watching(each)
-        return True
+        if not group.kinds and not group.sources:
+            del self._groups[name]
 
     async def _stop_watching(self, resource: ApiResource) -> None:
         """Stop watching an API resource that is no longer served, and remove its objects from the ownership
@@ -163,8 +163,9 @@ class GarbageCollector(Controller):
 
         The objects stay in the graph if another version of the same resource is still watched.
         """
-        informer = self._sources.pop(resource)
-        if all(other.plural != resource.plural or other.group != resource.group for other in self._sources):
+        sources = self._groups[resource.group].sources
+        informer = sources.pop(resource)
+        if all(other.plural != resource.plural for other in sources):
             for obj in informer.list():
                 self._unresolved.pop(meta.uid(obj), None)
                 self._add(self.graph.remove(meta.uid(obj)))
@@ -186,7 +187,7 @@ class GarbageCollector(Controller):
                 put(new)
 
         def removed(obj: JsonObject) -> None:
-            served = self._kinds.get((kind.group, kind.kind), {}).values()
+            served = self._versions_of(kind.group, kind.kind).values()
             api_versions = (kind.api_version, *(each.api_version for each in served))
             self._deleted[meta.uid(obj)] = _DeletedObject(identify(obj), api_versions)
             if len(self._deleted) > MAX_DELETED_UIDS:
@@ -273,18 +274,13 @@ class GarbageCollector(Controller):
         if not references or meta.is_deleting(latest):
             return None
         states = [await self._owner_state(node, reference) for reference in references]
-        if "unserved" not in states:
-            self._unresolved.pop(identity.uid, None)
-        elif identity.uid not in self._unresolved and self.graph.get(identity.uid) is node:
-            log.info("owner kind is not served by the API server", resource=kind.plural, name=meta.key(latest))
-            self._unresolved[identity.uid] = None
-            self._api_changed(latest)
-        if "unserved" in states or "invalid" in states:
-            return None
-        solid, dangling, waiting = (
+        solid, dangling, waiting, unserved = (
             [ref for ref, state in zip(references, states, strict=True) if state == wanted]
-            for wanted in ("solid", "dangling", "waiting")
+            for wanted in ("solid", "dangling", "waiting", "unserved")
         )
+        self._await_kinds(node, kind.plural, unserved)
+        if unserved or "invalid" in states:
+            return None
         if solid:
             if dangling or waiting:
                 gone = [ref.get("uid") for ref in [*dangling, *waiting]]
@@ -298,6 +294,18 @@ class GarbageCollector(Controller):
             return None
         await self._delete(latest, resource, _policy(latest))
         return None
+
+    def _await_kinds(self, node: GraphNode, plural: str, unserved: list[JsonObject]) -> None:
+        """Record the owner references whose kinds are not served, so that the object is retried when they are."""
+        uid = node.identity.uid
+        if not unserved:
+            self._unresolved.pop(uid, None)
+        elif self.graph.get(uid) is node:
+            if uid not in self._unresolved:
+                name = f"{node.identity.namespace}/{node.identity.name}".lstrip("/")
+                log.info("owner kind is not served by the API server", resource=plural, name=name)
+                self._changes.add(None)
+            self._unresolved[uid] = {str(each.get("apiVersion", "")).rpartition("/")[0] for each in unserved}
 
     async def _owner_state(self, node: GraphNode, reference: JsonObject) -> str:
         """Return the state of the owner that one of an object's owner references names.
@@ -366,9 +374,12 @@ class GarbageCollector(Controller):
 
     # Reads and writes.
 
+    def _versions_of(self, group: str, kind: str) -> dict[str, ApiResource]:
+        return self._groups[group].kinds.get((group, kind), {}) if group in self._groups else {}
+
     def _kind(self, api_version: str, kind: str) -> ApiResource | None:
         group, _, version = api_version.rpartition("/")
-        found = self._kinds.get((group, kind), {}).get(version)
+        found = self._versions_of(group, kind).get(version)
         return found if found is not None and "get" in found.verbs else None
 
     def _qualify(self, identity: ObjectIdentity) -> ObjectIdentity:

@@ -14,7 +14,8 @@ from typing import Final
 from argosy import logs
 from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.controllers.base import Context, Controller, Loop
-from argosy.discovery import NEWCOMERS, ApiResource, discover
+from argosy.control_plane.controllers.common.api_changes import ApiChanges, ChangedGroups, discover_changes
+from argosy.discovery import NEWCOMERS, ApiResource, keep_preferred_versions
 from argosy.informer import Handler, Informer
 from argosy.lookup.resource_names import (
     DEVICE_CLASSES,
@@ -33,9 +34,6 @@ from argosy.scheduling.quota import Usage
 
 USAGE_DECREASE_DELAY_S: Final = 1.0
 MAX_DECREASE_DELAY_S: Final = 10.0
-DISCOVERY_INTERVAL_S: Final = 30.0
-"""The discovery interval, as upstream. A change to a CRD or an APIService triggers discovery immediately."""
-DISCOVERY_RETRY_S: Final = 1.0
 CACHE_SYNC_TIMEOUT_S: Final = 30.0
 FULL_OBJECT_RESOURCES: Final = {
     ("", "pods"): PODS,
@@ -44,6 +42,7 @@ FULL_OBJECT_RESOURCES: Final = {
     quota.RESOURCE_CLAIMS_RESOURCE: RESOURCE_CLAIMS,
 }
 """The resources whose usage depends on the full object. All others are only counted, so metadata is enough."""
+COUNTED_GROUP_INDEX: Final = "counted-group"
 log = logs.get("controllers.namespace.resource_quota")
 
 
@@ -58,20 +57,17 @@ class ResourceQuotaController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._informer_factory = context.informers
-        self._resources: dict[tuple[str, str], ApiResource] = {}
+        self._resources: dict[str, dict[str, ApiResource]] = {}
+        """The resources that can be counted, by group and then by plural name."""
         self._counted: dict[tuple[str, str], Informer] = {}
         self._handlers: dict[Informer, Handler] = {}
         self._charged_at: dict[str, float] = {}
         self._waits_since: dict[str, float] = {}
-        self._undiscovered = asyncio.Event()
+        self._changes = ApiChanges(context)
         quotas = self.informer(RESOURCE_QUOTAS)
+        quotas.add_index(COUNTED_GROUP_INDEX, _counted_groups)
         quotas.add_handler(added=self.enqueue, updated=self._quota_changed, deleted=self._quota_gone)
-        for kind in NEWCOMERS:
-            self._informer_factory.metadata_informer(*kind).add_handler(
-                added=self._api_changed,
-                updated=lambda _old, new: self._api_changed(new),
-                deleted=self._api_changed,
-            )
+        self._changes.watch()
         for resource in (PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS):
             self.informer(resource).add_handler(updated=self._changed, deleted=self._enqueue_namespace_quotas)
         claims, classes = self.informer(RESOURCE_CLAIMS), self.informer(DEVICE_CLASSES)
@@ -96,71 +92,61 @@ class ResourceQuotaController(Controller):
             for obj in self.informer(RESOURCE_QUOTAS).list():
                 self.enqueue(obj)
 
-    def _api_changed(self, _definition: JsonObject) -> None:
-        if not self.config.upstream_timing:
-            self._undiscovered.set()
-
     async def _discovery_loop(self) -> None:
         """Repeat discovery, because resources come and go and a quota may name one before it exists."""
-        delay_s = DISCOVERY_INTERVAL_S
+        is_incomplete = False
         while True:
-            try:
-                async with asyncio.timeout(delay_s):
-                    await self._undiscovered.wait()
-                delay_s = DISCOVERY_RETRY_S
-            except TimeoutError:
-                delay_s = min(2 * delay_s, DISCOVERY_INTERVAL_S)
-            self._undiscovered.clear()
-            if self._counted or self._object_count_names():
-                await self._discover()
-            if not self._has_unserved_crd():
-                delay_s = DISCOVERY_INTERVAL_S
+            groups = await self._changes.wait(is_incomplete=is_incomplete)
+            if self._resources or self._quotas_counting(groups):
+                await self._discover(groups)
+            is_incomplete = self._has_unserved_crd(None if is_incomplete else groups)
 
-    def _object_count_names(self) -> list[str]:
-        """Return the `spec.hard` keys, from all ResourceQuotas, that limit a number of objects, such as
-        `count/jobs.batch`.
+    def _quotas_counting(self, groups: ChangedGroups) -> list[JsonObject]:
+        """Return the ResourceQuotas that limit the number of objects of a resource in one of the API groups."""
+        quotas = self.informer(RESOURCE_QUOTAS)
+        if groups is None:
+            return [obj for obj in quotas.list() if _object_counts(meta.spec(obj).get("hard") or ())]
+        return [obj for group in groups for obj in quotas.by_index(COUNTED_GROUP_INDEX, group)]
 
-        The API resources that these keys name have to be found through discovery.
-        """
-        return [
-            name
-            for obj in self.informer(RESOURCE_QUOTAS).list()
-            for name in meta.spec(obj).get("hard") or ()
-            if name.startswith("count/") or name in quota.OBJECT_COUNT_RESOURCES
-        ]
-
-    def _has_unserved_crd(self) -> bool:
-        """Return whether a ResourceQuota limits the count of a custom resource whose CRD exists but is not yet in
-        discovery.
-        """
+    def _has_unserved_crd(self, groups: ChangedGroups) -> bool:
+        """Return whether a ResourceQuota counts a resource in the groups whose CRD exists but was not discovered."""
         definitions = self._informer_factory.metadata_informer(*NEWCOMERS[0])
-        served = {quota.object_count_name(*key) for key in self._resources}
         return any(
-            name not in served and definitions.get(name.removeprefix("count/")) is not None
-            for name in self._object_count_names()
+            self._resource(group, plural) is None and definitions.get(f"{plural}.{group}") is not None
+            for obj in self._quotas_counting(groups)
+            for group, plural in _object_counts(meta.spec(obj).get("hard") or ())
         )
 
-    async def _discover(self) -> None:
+    def _resource(self, group: str, plural: str) -> ApiResource | None:
+        return self._resources.get(group, {}).get(plural)
+
+    async def _discover(self, groups: ChangedGroups = None) -> None:
+        """Update the groups' resources, and enqueue the ResourceQuotas that count those of a changed group."""
         try:
-            found = await discover(self._client)
+            found, groups = await discover_changes(self._client, groups)
         except ApiError as error:
             log.warning("API discovery failed", error=error.message)
             return
-        before = self._resources
-        self._resources = {
-            (each.group, each.plural): each
-            for each in found.resources
-            if each.namespaced and {"list", "watch"} <= each.verbs
+        served: dict[str, dict[str, ApiResource]] = {
+            name: {} for name in (self._resources if groups is None else groups)
         }
-        # A recreated CRD may serve another version, which needs another informer.
-        stale = [self._counted.pop(key) for key in list(self._counted) if self._resources.get(key) != before.get(key)]
+        for each in keep_preferred_versions(found).resources:
+            if each.namespaced and {"list", "watch"} <= each.verbs:
+                served.setdefault(each.group, {})[each.plural] = each
+        stale: list[Informer] = []
+        for group, after in served.items():
+            before = self._resources.pop(group, {})
+            if after:
+                self._resources[group] = after
+            # A recreated CRD may serve another version, which needs another informer.
+            gone = [(group, plural) for plural in before if before[plural] != after.get(plural)]
+            stale += [self._counted.pop(key) for key in gone if key in self._counted]
+            for obj in self._quotas_counting([group]) if after != before else ():
+                self.enqueue(obj)
         for informer in stale:
             informer.remove_handler(self._handlers.pop(informer))
         for informer in stale:
             await self._informer_factory.release(informer)
-        if self._resources != before:
-            for obj in self.informer(RESOURCE_QUOTAS).list():
-                self.enqueue(obj)
 
     def _quota_changed(self, old: JsonObject, new: JsonObject) -> None:
         key = meta.key(new)
@@ -255,18 +241,12 @@ class ResourceQuotaController(Controller):
         Resources that the API server does not serve are left out, because their usage is zero.
         """
         found = [key for key in FULL_OBJECT_RESOURCES if any(quota.counts_toward_quota(name, *key) for name in names)]
-        for name in names:
-            plural, _, group = name.removeprefix("count/").partition(".")
-            key = (group, plural) if name.startswith("count/") else ("", name)
-            if (
-                key in FULL_OBJECT_RESOURCES
-                or key in found
-                or not (name.startswith("count/") or name in quota.OBJECT_COUNT_RESOURCES)
-            ):
+        for key in _object_counts(names):
+            if key in FULL_OBJECT_RESOURCES or key in found:
                 continue
-            if key not in self._resources:
+            if self._resource(*key) is None:
                 await self._discover()
-            if key in self._resources:
+            if self._resource(*key) is not None:
                 found.append(key)
         return found
 
@@ -276,13 +256,24 @@ class ResourceQuotaController(Controller):
             return self.informer(whole).list(namespace)
         informer = self._counted.get((group, plural))
         if informer is None:
-            version = self._resources[group, plural].version
+            version = self._resources[group][plural].version
             informer = self._informer_factory.metadata_informer(group, version, plural)
             self._handlers[informer] = informer.add_handler(deleted=self._enqueue_namespace_quotas)
             self._counted[group, plural] = informer
         async with asyncio.timeout(CACHE_SYNC_TIMEOUT_S):
             await informer.wait_synced()
         return informer.list(namespace)
+
+
+def _object_counts(names: Iterable[str]) -> list[tuple[str, str]]:
+    """Return the (group, plural) of each quota key that limits a number of objects, such as `count/jobs.batch`."""
+    counts = (name for name in names if name.startswith("count/") or name in quota.OBJECT_COUNT_RESOURCES)
+    parts = (name.removeprefix("count/").partition(".") for name in counts)
+    return [(group, plural) for plural, _, group in parts]
+
+
+def _counted_groups(obj: JsonObject) -> list[str]:
+    return sorted({group for group, _ in _object_counts(meta.spec(obj).get("hard") or ())})
 
 
 def _resized(old: JsonObject, new: JsonObject) -> bool:

@@ -1,7 +1,6 @@
 """Merge this server's discovery documents with those of the aggregated servers.
 
-MergedDiscovery has the same methods as `discovery.DiscoveryDocuments`, and returns its documents unchanged while no
-API is aggregated.
+The documents that list every group are joined from each group's cached part, and kept until the next change.
 """
 
 from __future__ import annotations
@@ -29,11 +28,29 @@ class MergedDiscovery:
         self._local = local
         self._services = services
         self._documents = documents
+        self._state: object = None
+        self._groups: list[tuple[str, list[tuple[str, AggregatedApi | None]]]] = []
+        self._group_list = b""
+        self._aggregated: dict[tuple[bool, str], tuple[bytes, str]] = {}
+
+    def _refresh(self) -> None:
+        state = (self._local.generation, self._documents.version, self._services.aggregated_apis)
+        if state != self._state:
+            self._state = state
+            self._groups = self._merge(self._local.groups())
+            self._group_list = b""
+            self._aggregated.clear()
 
     def groups(self) -> list[tuple[str, list[str]]]:
         """Return all groups except the core group, each with its versions, in priority order."""
-        found = [(group, versions) for group, versions in self._merge(self._local.groups()) if group]
-        return [(group, [version for version, _ in versions]) for group, versions in found]
+        self._refresh()
+        return [(group, [version for version, _ in versions]) for group, versions in self._groups]
+
+    def versions_of(self, group: str) -> Sequence[str]:
+        """Return a group's local and aggregated versions in priority order, or none for an unknown group."""
+        if not self._services.apis_in_group(group):
+            return self._local.versions_of(group)
+        return dict(self.groups()).get(group, ())
 
     def core_versions_json(self) -> bytes:
         """Return the JSON of /api, which lists the versions of the core API group."""
@@ -41,19 +58,18 @@ class MergedDiscovery:
 
     def group_list_json(self) -> bytes:
         """Return the JSON of /apis, an APIGroupList with both local and aggregated groups."""
-        if not self._services.aggregated_apis:
-            return self._local.group_list_json()
-        groups = [_group(group, versions) for group, versions in self.groups()]
-        return orjson.dumps({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
+        self._refresh()
+        if not self._group_list:
+            groups = [_group(group, versions) for group, versions in self.groups()]
+            self._group_list = orjson.dumps({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
+        return self._group_list
 
     def group_json(self, name: str) -> bytes | None:
         """Return the JSON of /apis/NAME, an APIGroup with local and aggregated versions, or None for an unknown
         group.
         """
-        if not self._services.apis_in_group(name):
-            return self._local.group_json(name)
-        versions = dict(self.groups()).get(name)
-        if not versions:
+        versions = self.versions_of(name)
+        if not name or not versions:
             return None
         return orjson.dumps({"kind": "APIGroup", "apiVersion": "v1", **_group(name, versions)})
 
@@ -66,21 +82,23 @@ class MergedDiscovery:
 
         `version` is the apidiscovery.k8s.io version of the document.
         """
-        body, etag = self._local.aggregated_json(core, version)
-        if core or not self._services.aggregated_apis:
-            return body, etag
-        local = orjson.loads(body)
-        by_name: dict[str, dict[str, JsonObject]] = {
-            item["metadata"]["name"]: {each["version"]: each for each in item["versions"]} for item in local["items"]
-        }
-        items: list[JsonObject] = []
-        for group, versions in self._merge(self._local.groups()):
-            listed = [
-                by_name[group][name] if remote is None else self._of_remote(remote) for name, remote in versions
-            ]
-            items.append({"metadata": {"creationTimestamp": None, "name": group}, "versions": listed})
-        body = orjson.dumps({**local, "items": items})
-        return body, '"' + hashlib.sha256(body).hexdigest().upper() + '"'
+        self._refresh()
+        if (core, version) not in self._aggregated:
+            groups = [("", [(name, None) for name in self._local.versions_of("")])] if core else self._groups
+            items = [self._aggregated_group(group, versions) for group, versions in groups]
+            api_version = f"apidiscovery.k8s.io/{version}"
+            body = orjson.dumps(
+                {"kind": "APIGroupDiscoveryList", "apiVersion": api_version, "metadata": {}, "items": items}
+            )
+            self._aggregated[core, version] = body, f'"{hashlib.sha256(body).hexdigest().upper()}"'
+        return self._aggregated[core, version]
+
+    def _aggregated_group(self, group: str, versions: Sequence[tuple[str, AggregatedApi | None]]) -> JsonObject:
+        listed = [
+            self._local.aggregated_version(group, name) if remote is None else self._of_remote(remote)
+            for name, remote in versions
+        ]
+        return {"metadata": {"creationTimestamp": None, **({"name": group} if group else {})}, "versions": listed}
 
     def _of_remote(self, remote: AggregatedApi) -> JsonObject:
         document = self._documents.documents_for(remote)
@@ -118,6 +136,6 @@ class MergedDiscovery:
         return [(group, versions) for _, group, versions in sorted(ranked, key=lambda item: item[:2])]
 
 
-def _group(name: str, versions: list[str]) -> JsonObject:
+def _group(name: str, versions: Sequence[str]) -> JsonObject:
     listed = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
     return {"name": name, "versions": listed, "preferredVersion": listed[0]}

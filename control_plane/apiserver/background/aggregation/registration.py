@@ -17,7 +17,7 @@ from argosy.control_plane.apiserver.background.aggregation.api_services import A
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.resources import CRD_GROUP_INDEX, ResourceRegistry
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -50,20 +50,25 @@ async def sync_local_api_services(pipeline: RequestPipeline, *, starting: bool) 
             if served.cache.get(names[-1]) is None:
                 missing.append(build_local_api_service(group, version, custom=custom))
     await loopback.create_missing(pipeline, missing)
-    # CRDs are loaded one at a time, so at startup some of their versions are not served yet. Keep those too.
-    here |= {
-        (meta.spec(entry.obj)["group"], version["name"])
-        for entry in resources.require("apiextensions.k8s.io", "customresourcedefinitions").cache.entries()
-        for version in meta.spec(entry.obj)["versions"]
-        if version.get("served")
-    }
     for entry in list(served.cache.entries()):
         spec = meta.spec(entry.obj)
         if meta.labels(entry.obj).get(AUTOMANAGED_LABEL) != AUTOMANAGED_ALWAYS or spec.get("service") is not None:
             continue
-        if (spec.get("group") or "", spec.get("version")) not in here:
+        group, version = str(spec.get("group") or ""), str(spec.get("version"))
+        # CRDs are loaded one at a time, so at startup some of their versions are not served yet. Keep those too.
+        if (group, version) not in here and not _is_defined(resources, group, version):
             await delete_api_service(pipeline, entry.obj)
     return names
+
+
+def _is_defined(resources: ResourceRegistry, group: str, version: str) -> bool:
+    """Return whether a CRD asks for the group version to be served."""
+    crds = resources.require("apiextensions.k8s.io", "customresourcedefinitions").cache
+    return any(
+        each["name"] == version and each.get("served")
+        for entry in crds.iter_entries(field=CRD_GROUP_INDEX, value=group)
+        for each in meta.spec(entry.obj)["versions"]
+    )
 
 
 def _served_here(resources: ResourceRegistry) -> set[tuple[str, str]]:

@@ -22,6 +22,7 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import (
 )
 from argosy.control_plane.apiserver.edges.rest.openapi_documents import OpenApiDocuments, document_response
 from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
+from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON, V2_PROTOBUF
 from argosy.control_plane.apiserver.types.openapi.pieces import Document
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
@@ -105,7 +106,7 @@ class NonResourceHandler:
         if path == "/version":
             return responses.json_response(http, orjson.dumps(_version_info()), headers=GRPC_HEADERS)
         if parts[0] in ("api", "apis"):
-            return self._discover(http, parts)
+            return await self._discover(http, parts)
         if parts[0] == "openapi":
             return await self._openapi_document(http, parts)
         if path == "/metrics":
@@ -138,7 +139,7 @@ class NonResourceHandler:
         ]
         return sorted([*fixed, *groups, *versions])
 
-    def _discover(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
+    async def _discover(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         core = parts[0] == "api"
         found: bytes | None = None
         allowed = (ResponseForm.DISCOVERY,) if len(parts) == 1 else ()
@@ -150,20 +151,20 @@ class NonResourceHandler:
                     return web.Response(status=304, headers={"ETag": etag, "Vary": "Accept"})
                 media = f"{wanted.media_type};g=apidiscovery.k8s.io;v={wanted.version};as=APIGroupDiscoveryList"
                 headers = {"ETag": etag, "Vary": "Accept", "Cache-Control": "public"}
-                return responses.bytes_response(http, _as_media(body, wanted.media_type), 200, media, headers)
+                return responses.bytes_response(http, await _as_media(body, wanted.media_type), 200, media, headers)
             found = self._discovery.core_versions_json() if core else self._discovery.group_list_json()
-            return _document(http, found, wanted.media_type)
+            return await _document(http, found, wanted.media_type)
         if core and len(parts) == 2:
             found = self._discovery.resource_list_json("", parts[1])
         elif not core and len(parts) == 2:
             found = self._discovery.group_json(parts[1])
         elif not core and len(parts) == 3:
             found = self._discovery.resource_list_json(parts[1], parts[2])
-        if found is None and not core and parts[1] not in dict(self._discovery.groups()):
+        if found is None and not core and not self._discovery.versions_of(parts[1]):
             return responses.text_response(http, "404 page not found\n", 404)
         if found is None:
             raise path_not_found_error()
-        return _document(http, found, wanted.media_type)
+        return await _document(http, found, wanted.media_type)
 
     async def _openapi_document(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         documents = self._openapi
@@ -203,17 +204,18 @@ class NonResourceHandler:
         }
 
 
-def _document(http: web.BaseRequest, content: bytes, media: str) -> web.StreamResponse:
+async def _document(http: web.BaseRequest, content: bytes, media: str) -> web.StreamResponse:
     """Return a response with a discovery document, converted from JSON to `media`."""
     if media == responses.JSON_MEDIA_TYPE:
         return responses.json_response(http, content)
-    return responses.bytes_response(http, _as_media(content, media), 200, media)
+    return responses.bytes_response(http, await _as_media(content, media), 200, media)
 
 
-def _as_media(content: bytes, media: str) -> bytes:
-    if media == YAML_MEDIA_TYPE:
-        return yaml_io.dump(orjson.loads(content))
-    return encode(orjson.loads(content)) if media == PROTOBUF else content
+async def _as_media(content: bytes, media: str) -> bytes:
+    if media not in (YAML_MEDIA_TYPE, PROTOBUF):
+        return content
+    convert = yaml_io.dump if media == YAML_MEDIA_TYPE else encode
+    return await offload.run_offloaded(len(content), lambda: convert(orjson.loads(content)))
 
 
 def _with_etag(http: web.BaseRequest, document: Document, media: str) -> web.StreamResponse:

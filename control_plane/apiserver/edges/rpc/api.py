@@ -272,12 +272,14 @@ class GrpcApi:
         return pb.Object(json=found).SerializeToString()
 
     def _discovery_document(self, path: str) -> bytes | None:
-        """Return aggregated discovery or the resources of a group version, which controllers need without REST."""
+        """Return the discovery document at `path`, if it is one that controllers need without REST."""
         if path in _DISCOVERY_PATHS:
             return self._discovery.aggregated_json(path == "/api", "v2")[0]
         group, _, version = path.removeprefix("/apis/").partition("/")
         is_local = path.startswith("/apis/") and not self._proxy.find_api_of_path(path)
-        return self._discovery.resource_list_json(group, version) if is_local else None
+        if not is_local:
+            return None
+        return self._discovery.resource_list_json(group, version) if version else self._discovery.group_json(group)
 
     async def _list(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
         message = parse_request(pb.ListRequest, body)

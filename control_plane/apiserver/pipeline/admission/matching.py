@@ -46,8 +46,7 @@ class NamespaceLookup:
 
 def equivalent_resources(resources: ResourceRegistry, served: ServedResource) -> list[ServedResource]:
     """Return every group and version that serves the same objects, including `served` even if it was removed."""
-    prefix = served.cache.prefix
-    found = [item for item in resources.all() if item.cache.prefix == prefix]
+    found = list(resources.with_prefix(served.cache.prefix))
     return found if served in found else [served, *found]
 
 

@@ -106,6 +106,7 @@ class PolicySource:
         self.bindings = bindings.cache.entries() if bindings is not None else ()
         self._resources = resources
         self._seen: tuple[int, ...] = ()
+        self._generation = -1
         self._all: list[AdmissionPolicy] = []
         self._by_resource: dict[tuple[str, str], list[AdmissionPolicy]] = {}
 
@@ -115,18 +116,18 @@ class PolicySource:
             return []
         policies, bindings = self._caches
         state = (
-            *(
-                policies.changed_revision,
-                policies.oldest_revision,
-                bindings.changed_revision,
-                bindings.oldest_revision,
-            ),
-            self._resources.generation,
+            policies.changed_revision,
+            policies.oldest_revision,
+            bindings.changed_revision,
+            bindings.oldest_revision,
         )
         if state != self._seen:
             self._seen = state
             self._by_resource.clear()
             self._all = self._read()
+        if self._generation != self._resources.generation:
+            self._generation = self._resources.generation
+            self._by_resource.clear()
         served = attributes.request.resource
         key = (served.group, served.plural)
         if served.group == GROUP and served.plural in EXEMPT_RESOURCES[2:]:

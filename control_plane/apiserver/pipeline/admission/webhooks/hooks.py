@@ -70,7 +70,8 @@ class WebhookIndex:
         self._cache = served.cache if served is not None else None
         self.configurations = served.cache.entries() if served is not None else ()
         self._resources = resources
-        self._seen = (-1, -1, -1)
+        self._seen = (-1, -1)
+        self._generation = -1
         self._all: list[Webhook] = []
         self._by_resource: dict[tuple[str, str], list[Webhook]] = {}
 
@@ -79,11 +80,14 @@ class WebhookIndex:
         cache = self._cache
         if cache is None or not len(cache):
             return []
-        state = (cache.changed_revision, cache.oldest_revision, self._resources.generation)
+        state = (cache.changed_revision, cache.oldest_revision)
         if state != self._seen:
             self._seen = state
             self._by_resource.clear()
             self._all = list(_hooks(entry.obj for entry in cache.select()))
+        if self._generation != self._resources.generation:
+            self._generation = self._resources.generation
+            self._by_resource.clear()
         served = attributes.request.resource
         if served.group == GROUP and served.plural in EXEMPT_RESOURCES:
             return []

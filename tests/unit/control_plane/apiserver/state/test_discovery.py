@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from argosy.control_plane.apiserver.state import discovery
 from tests.scene import scene
+from tests.unit.control_plane.apiserver.crd_cases import establish_crd, make_crd
 
 
 @scene("with_rest")
@@ -28,3 +30,24 @@ async def test_legacy_and_aggregated_discovery_agree(api, http) -> None:
     for group in groups["groups"]:
         _, resources = await http.call("GET", f"/apis/{group['preferredVersion']['groupVersion']}")
         assert resources["resources"]
+
+
+@scene("with_rest")
+async def test_a_new_crd_encodes_no_other_group_again(api, http, *, monkeypatch) -> None:
+    accept = {"Accept": "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"}
+
+    async def discover() -> list[str]:
+        for path in ("/api/v1", "/apis/stable.example.com/v1", "/apis/new.example.com/v1"):
+            await http.call("GET", path)
+        await http.call("GET", "/api", headers=accept)
+        return [item["metadata"]["name"] for item in (await http.call("GET", "/apis", headers=accept))[1]["items"]]
+
+    await establish_crd(api, make_crd())
+    before = await discover()
+    encoded: list[str] = []
+    for name in ("_resource", "_aggregated_resource"):
+        encode = getattr(discovery, name)
+        monkeypatch.setattr(discovery, name, lambda one, encode=encode: encoded.append(one.group) or encode(one))
+    await establish_crd(api, make_crd(group="new.example.com"))
+    assert set(await discover()) == {*before, "new.example.com"}
+    assert encoded == ["new.example.com"] * 2

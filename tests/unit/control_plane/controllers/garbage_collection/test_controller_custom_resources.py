@@ -128,9 +128,9 @@ async def test_unavailable_group_is_rediscovered_with_backoff(cluster: Cluster) 
     asked: list[float] = []
     discover = collector._discover
 
-    async def counted() -> bool:
+    async def counted(groups: Any = None) -> bool:
         asked.append(cluster.host.clock.monotonic())
-        return await discover()
+        return await discover(groups)
 
     collector._discover = counted  # type: ignore[method-assign]
     await cluster.settle(100)
@@ -158,11 +158,11 @@ async def test_temporarily_unavailable_owner_resource_keeps_its_dependents(clust
     await cluster.create("configmaps", config_map("below", top))
     await cluster.settle()
     collector = next(each for each in manager.controllers if isinstance(each, GarbageCollector))
-    (known,) = [each for each in collector._sources if each.plural == "widgets"]
+    (known,) = collector._groups["example.com"].sources
     await collector._stop_watching(known)
     await cluster.settle(60)
     assert await names(cluster) == ["below"]
-    assert known in collector._sources, "and it was discovered again"
+    assert known in collector._groups["example.com"].sources, "and it was discovered again"
     await cluster.delete(WIDGETS, "default/top")
     await cluster.settle()
     assert await names(cluster) == []
