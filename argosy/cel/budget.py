@@ -43,7 +43,7 @@ class CostBudget:
 def count_values(value: Any) -> int:
     """Return the number of values in a JSON tree, including the maps and lists themselves."""
     if isinstance(value, dict):
-        return 1 + sum(count_values(item) for item in value.values())
+        return 1 + sum(map(count_values, value.values()))
     if isinstance(value, list):
-        return 1 + sum(count_values(item) for item in value)
+        return 1 + sum(map(count_values, value))
     return 1

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hashlib
 from typing import Final
 
 import orjson
@@ -62,7 +63,7 @@ class CrdController:
         self._pending: dict[str, None] = {}
         self._wake = asyncio.Event()
         self._idle = asyncio.Event()
-        self._served: dict[str, tuple[str, list[CrdVersion], CustomResourceCodec, ResourceCache]] = {}
+        self._served: dict[str, tuple[bytes, list[CrdVersion], CustomResourceCodec, ResourceCache]] = {}
         """By CRD name: a fingerprint of the CRD, and the versions, codec and cache built from it."""
         self.published = PublishedCrds()
         self._watcher: CacheWatcher | None = None
@@ -208,12 +209,15 @@ class CrdController:
 
     async def _serve(self, name: str, crd: JsonObject) -> None:
         spec, status = meta.spec(crd), meta.status(crd)
-        mark = orjson.dumps([meta.uid(crd), spec, status.get("acceptedNames")]).decode()
+        source = orjson.dumps([meta.uid(crd), spec, status.get("acceptedNames")])
+        mark = hashlib.sha256(source).digest()
         current = self._served.get(name)
         if current is not None and current[0] == mark:
             current[2].terminating = meta.is_deleting(crd)
             return
-        versions = await offload.run_offloaded(len(mark), lambda: compile_crd_versions(crd))
+        # Objects usually follow a new CRD at once, whereas most CRDs that are loaded at startup stay unused.
+        is_new = not conditions.is_true(crd, ESTABLISHED_CONDITION)
+        versions = await offload.run_offloaded(len(source), lambda: compile_crd_versions(crd, prepare_rules=is_new))
         storage = next(version for version in versions if version.storage)
         builtin = self._context.resources.storage_resource(storage.kind.group, storage.kind.plural)
         if builtin is not None and builtin.custom_codec is None:

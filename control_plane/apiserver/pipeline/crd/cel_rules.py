@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, lru_cache
 from typing import Final, NamedTuple
 
 from argosy.cel.environment import Environment, Expression
@@ -28,6 +28,7 @@ from argosy.objects.types import JsonObject
 _STRINGS: Final = re.compile(r"[rRbB]*(\"\"\"[\s\S]*?\"\"\"|'''[\s\S]*?'''|\"(\\.|[^\"\\\n])*\"|'(\\.|[^'\\\n])*')")
 _OLD_SELF: Final = re.compile(r"(?<![\w.])oldSelf\b")
 _PATH_STEP: Final = re.compile(r"\.(?P<name>[A-Za-z_][\w-]*(?:\\.[\w-]*)*)|\['(?P<key>(?:\\.|[^'\\])+)'\]")
+MAX_SHARED_EXPRESSIONS: Final = 256
 OLD_SELF_LIST_VARIABLE: Final = "argosy_old"
 """The CEL variable from which an optional oldSelf is built: a list with the old value, or an empty list."""
 _OPTIONAL: Final = (
@@ -69,15 +70,21 @@ def compile_rules(node: SchemaNode) -> tuple[CelRule, ...]:
 
     Raises CelError if a rule is invalid.
     """
-    return tuple(_rule(given, _untyped_environment()) for given in node.rules if str(given.get("rule") or "").strip())
+    return tuple(_rule(given) for given in node.rules if str(given.get("rule") or "").strip())
 
 
-def _rule(given: JsonObject, environment: Environment) -> CelRule:
+@lru_cache(maxsize=MAX_SHARED_EXPRESSIONS)
+def _compile_untyped(text: str) -> Expression:
+    """Compile an expression once for all schema nodes, versions and CRDs that repeat it."""
+    return _untyped_environment().compile(text)
+
+
+def _rule(given: JsonObject) -> CelRule:
     text = str(given.get("rule") or "").strip()
     optional = given.get("optionalOldSelf") is True
-    expression = environment.compile(_OPTIONAL.format(text) if optional else text)
+    expression = _compile_untyped(_OPTIONAL.format(text) if optional else text)
     written = str(given.get("messageExpression") or "").strip()
-    message = environment.compile(_OPTIONAL.format(written) if optional else written) if written else None
+    message = _compile_untyped(_OPTIONAL.format(written) if optional else written) if written else None
     return CelRule(
         given, expression, uses_old_self(text), optional, message, normalize_field_path(given.get("fieldPath")) or ""
     )

@@ -48,13 +48,25 @@ _REASONS: Final = {
 class CelRuleEvaluator:
     """Validates custom resources against the CEL rules (x-kubernetes-validations) of one CRD schema.
 
-    The rules of each schema node are compiled on first use.
+    The rules of each schema node are compiled on first use, unless `prepare` is called.
     """
 
     def __init__(self, root: SchemaNode) -> None:
         self._root = root
         self._compiled: dict[int, tuple[CelRule, ...]] = {}
         self._conversions: dict[int, bool] = {}
+
+    def prepare(self) -> None:
+        """Compile the rules now, so that the first object need not wait for that."""
+        todo = [self._root]
+        while todo:
+            node = todo.pop()
+            if node.rules:
+                self._needs_conversion(node, node is self._root or node.is_embedded_resource)
+                with contextlib.suppress(CelError):  # Validation reports it for each object.
+                    self.compiled_rules(node)
+            children = (*node.properties.values(), *node.all_of, node.additional_properties, node.items)
+            todo += [child for child in children if child is not None and child.has_rules]
 
     def validate(self, new: Any, old: Any = None) -> list[FieldError]:
         """Return the rule violations of `new`. `old` is None on create."""
@@ -84,10 +96,13 @@ class CelRuleEvaluator:
 
         `resource` marks the root or an embedded resource.
         """
+        return to_cel_value(value, node, resource) if self._needs_conversion(node, resource) else value
+
+    def _needs_conversion(self, node: SchemaNode, resource: bool) -> bool:
         needed = self._conversions.get(id(node))
         if needed is None:
             needed = self._conversions[id(node)] = needs_conversion(node, resource)
-        return to_cel_value(value, node, resource) if needed else value
+        return needed
 
 
 class _Run:

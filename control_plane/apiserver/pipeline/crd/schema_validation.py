@@ -20,6 +20,7 @@ from argosy.control_plane.apiserver.types.schema.structural.structure import (
     MAX_DEPTH,
     RESERVED_FIELDS,
     SchemaNode,
+    is_plain_value,
     parse_schema,
 )
 from argosy.kinds.extensions.crd_validation import MAX_SELECTABLE_FIELDS
@@ -200,6 +201,8 @@ class _StructuralChecker:
             self.found.append(forbidden_field(path, f"at most {MAX_DEPTH} levels are supported"))
             return
         kind = schema.get("type") or ""
+        if level != "root" and kind not in ("", "array") and "pattern" not in schema and is_plain_value(schema):
+            return
         if kind == "array" and not schema.get("items"):
             self.found.append(required(f"{path}.items", "must be specified"))
         items = schema.get("items")
@@ -337,6 +340,8 @@ class _KeywordChecker:
 
     def _level(self, schema: Any, path: str, *, inside_metadata: bool, no_default: str, root: bool = False) -> None:
         if not isinstance(schema, dict):
+            return
+        if is_plain_value(schema) and schema.get("type") in SCHEMA_TYPES:
             return
         self._check_keywords(schema, path, inside_metadata, no_default)
         self.found += validate_list_and_map_types(schema, path)

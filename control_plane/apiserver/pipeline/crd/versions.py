@@ -41,12 +41,15 @@ class CrdVersion:
     storage: bool
 
 
-def compile_crd_versions(crd: JsonObject) -> list[CrdVersion]:
-    """Return all versions of the CRD, in the order of its spec."""
-    return [_version(crd, version) for version in meta.spec(crd).get("versions") or ()]
+def compile_crd_versions(crd: JsonObject, *, prepare_rules: bool = False) -> list[CrdVersion]:
+    """Return all versions of the CRD, in the order of its spec.
+
+    CEL rules are compiled on first use, except for the storage version's if `prepare_rules` is set.
+    """
+    return [_version(crd, version, prepare_rules) for version in meta.spec(crd).get("versions") or ()]
 
 
-def _version(crd: JsonObject, version: JsonObject) -> CrdVersion:
+def _version(crd: JsonObject, version: JsonObject, prepare_rules: bool) -> CrdVersion:
     spec = meta.spec(crd)
     names = meta.status(crd).get("acceptedNames") or spec.get("names") or {}
     group, name, kind = str(spec.get("group", "")), str(version.get("name", "")), str(names.get("kind", ""))
@@ -59,6 +62,8 @@ def _version(crd: JsonObject, version: JsonObject) -> CrdVersion:
     if scale is not None:
         subresources.append(scale_subresource())
     rules = CustomResourceValidator(node, scale or {})
+    if prepare_rules and version.get("storage"):
+        rules.prepare()
     result = Kind(
         group=group,
         version=name,
@@ -147,6 +152,11 @@ class CustomResourceValidator:
         self._status = node.properties.get("status")
         self._paths = _scale_paths(scale)
         self._evaluator = CelRuleEvaluator(node) if node.has_rules else None
+
+    def prepare(self) -> None:
+        """Compile the CEL rules ahead of their first use."""
+        if self._evaluator is not None:
+            self._evaluator.prepare()
 
     def validate_create(self, obj: JsonObject) -> list[FieldError]:
         """Return a new custom resource's errors against its CRD's schema, scale subresource and CEL rules."""

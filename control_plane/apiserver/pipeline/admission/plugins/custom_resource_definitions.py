@@ -26,6 +26,7 @@ from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType
 from argosy.control_plane.apiserver.types import offload, whole_floats
 from argosy.control_plane.apiserver.types.schema.checks import CheckFunction, decoder_message
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry, invalid_patch_error
+from argosy.control_plane.apiserver.types.schema.structural.structure import is_plain_value
 from argosy.kinds.extensions.crd_validation import rewrite_shared_field_paths
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
@@ -36,6 +37,9 @@ MAX_WARNINGS: Final = 20
 _LISTS: Final = ("allOf", "anyOf", "oneOf")
 _ONES: Final = ("items", "additionalProperties", "not", "additionalItems")
 _MAPS: Final = ("properties", "patternProperties", "definitions", "dependencies")
+_NESTING: Final = (*_LISTS, *_ONES, *_MAPS)
+RULE_COST_BYTES: Final = 2 << 10
+"""Checking a CEL rule takes about as long as checking this much of a schema."""
 
 
 class CrdAdmission(FieldValidationPlugin):
@@ -84,9 +88,10 @@ class CrdAdmission(FieldValidationPlugin):
         if attributes.obj is None or attributes.operation is AdmissionOperation.DELETE or not _is_crd(attributes):
             return []
         crd, old = attributes.obj, attributes.old
-        return await offload.run_offloaded(
-            attributes.request.size_bytes, lambda: _validate_crd(attributes.request, crd, old)
-        )
+        work_bytes = attributes.request.size_bytes
+        if work_bytes < offload.OFFLOAD_MIN_BYTES:
+            work_bytes += RULE_COST_BYTES * orjson.dumps(meta.spec(crd)).count(b'"rule":')
+        return await offload.run_offloaded(work_bytes, lambda: _validate_crd(attributes.request, crd, old))
 
 
 def _validate_crd(request: ApiRequest, crd: JsonObject, old: JsonObject | None) -> list[FieldError]:
@@ -147,6 +152,8 @@ def _decode_nested(schema: dict[str, Any], check: CheckFunction, request: ApiReq
     The decoder of the CRD object skips those keys, so `check` decodes each subschema here. Raises ApiError 400 if one
     is malformed. The limit on a request body's nesting depth bounds the recursion.
     """
+    if is_plain_value(schema):
+        return
     if not all(
         isinstance(schema.get(name), bool | dict | None) for name in ("additionalProperties", "additionalItems")
     ):
@@ -155,15 +162,18 @@ def _decode_nested(schema: dict[str, Any], check: CheckFunction, request: ApiReq
         del schema["items"]  # Go's decoder ignores any other value, but leaves a pointer that counts as a change.
         request.raises_generation |= items is not None
     for name in ("items", "additionalProperties", "additionalItems", "dependencies"):
-        for nested in _schemas_of(schema.get(name), name):
+        for nested in _schemas_of(schema[name], name) if name in schema else ():
             found = check(nested)
             for finding in found or ():
                 if finding.message or finding.go_type:
                     text = f"CustomResourceDefinition cannot be handled: {decoder_message(finding)}"
                     raise errors.bad_request(text)
-    for name in (*_LISTS, *_ONES, *_MAPS):
-        for nested in _schemas_of(schema.get(name), name):
-            _decode_nested(nested, check, request)
+    for nested in _subschemas(schema):
+        _decode_nested(nested, check, request)
+
+
+def _subschemas(schema: dict[str, Any]) -> list[dict[str, Any]]:
+    return [each for name in _NESTING if name in schema for each in _schemas_of(schema[name], name)]
 
 
 def _schemas_of(value: Any, name: str) -> list[dict[str, Any]]:
@@ -189,7 +199,6 @@ def _unknown_formats(schema: Any, depth: int) -> list[str]:
     found = (
         [name] if name and isinstance(name, str) and not is_known_format(name, str(schema.get("type") or "")) else []
     )
-    for key in (*_LISTS, *_ONES, *_MAPS):
-        for nested in _schemas_of(schema.get(key), key):
-            found += [each for each in _unknown_formats(nested, depth + 1) if each not in found]
+    for nested in () if is_plain_value(schema) else _subschemas(schema):
+        found += _unknown_formats(nested, depth + 1)
     return found

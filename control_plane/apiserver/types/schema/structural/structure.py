@@ -19,6 +19,10 @@ META_FIELDS: Final = ("apiVersion", "kind", "metadata")
 RESERVED_FIELDS: Final = frozenset(META_FIELDS)
 MAX_PATH_CHARS: Final = 4096
 """The limit on a field path's length. Otherwise a megabyte key could be repeated in thousands of paths."""
+_VALUE_KEYWORDS: Final = frozenset(
+    ("type", "description", "format", "pattern", "enum", "minimum", "maximum", "minLength", "maxLength")
+)
+"""Keywords that say nothing about structure. Most nodes have no others."""
 
 
 def child_path(path: str, key: str) -> str:
@@ -76,6 +80,8 @@ def parse_schema(schema: Any, depth: int = 0) -> SchemaNode:
     node = SchemaNode(schema)
     kind = schema.get("type")
     node.type = kind if isinstance(kind, str) else ""
+    if is_plain_value(schema):
+        return node
     node.nullable = schema.get("nullable") is True
     node.preserves_unknown_fields = schema.get("x-kubernetes-preserve-unknown-fields") is True
     node.is_embedded_resource = schema.get("x-kubernetes-embedded-resource") is True
@@ -88,15 +94,21 @@ def parse_schema(schema: Any, depth: int = 0) -> SchemaNode:
     rules = schema.get("x-kubernetes-validations")
     node.rules = tuple(rule for rule in rules if isinstance(rule, dict)) if isinstance(rules, list) else ()
     _parse_children(node, schema, depth)
-    children = [
-        *node.properties.values(),
-        *(each for each in (node.additional_properties, node.items) if each is not None),
-    ]
-    node.has_defaults_in_subtree = node.has_default or any(child.has_defaults_in_subtree for child in children)
-    node.has_embedded = node.is_embedded_resource or any(child.has_embedded for child in children)
-    node.keeps_nested_data = any(child.keeps_nested_data for child in children)
-    node.has_rules = bool(node.rules) or any(child.has_rules for child in (*children, *node.all_of))
+    node.has_defaults_in_subtree = node.has_default
+    node.has_embedded = node.is_embedded_resource
+    node.has_rules = bool(node.rules) or any(each.has_rules for each in node.all_of)
+    for child in (*node.properties.values(), node.additional_properties, node.items):
+        if child is not None:
+            node.has_defaults_in_subtree |= child.has_defaults_in_subtree
+            node.has_embedded |= child.has_embedded
+            node.keeps_nested_data |= child.keeps_nested_data
+            node.has_rules |= child.has_rules
     return node
+
+
+def is_plain_value(schema: JsonObject) -> bool:
+    """Return whether a schema has no nested schemas, default or extensions, so that most checks can skip it."""
+    return _VALUE_KEYWORDS.issuperset(schema)
 
 
 def _parse_list(node: SchemaNode, schema: JsonObject) -> None:

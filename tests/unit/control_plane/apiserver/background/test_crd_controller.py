@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.cel.environment import Environment
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
@@ -11,6 +12,8 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     cron_tab_client,
     establish_crd,
     make_crd,
+    schema,
+    version,
 )
 from tests.waiting import wait_until
 
@@ -66,3 +69,13 @@ async def test_conflicting_crd_names_are_accepted_only_once_freed(api) -> None:
 
     await wait_until(served)
     assert (await api.client().resource("stable.example.com", "v1", "cranetabs").list()).items == []
+
+
+@scene("with_api")
+async def test_a_new_crds_rules_are_compiled_before_its_first_object(api, *, monkeypatch) -> None:
+    rule = {"rule": "self != 'compiled ahead'"}
+    spec = {"type": "object", "properties": {"cronSpec": {"type": "string", "x-kubernetes-validations": [rule]}}}
+    await establish_crd(api, make_crd(versions=[version(schema=schema(spec), additionalPrinterColumns=None)]))
+    monkeypatch.setattr(Environment, "compile", None)
+    await cron_tab_client(api).create(cron_tab())
+    await assert_rejected(cron_tab_client(api).create(cron_tab("b", cronSpec="compiled ahead")), 422)
