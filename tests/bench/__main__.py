@@ -23,7 +23,7 @@
     chain      scaling pods and a node up and down under load: the steps of `tests.spike --hpa`
     page       opening the web UI with 1,000 nodes and 10,000 pods, and dragging its slider
     client     the SDK, compared with kr8s, lightkube and the official client from CLIENT_PEERS
-    explore    runs per minute of `argosy explore`, and the time for 200 fault points
+    explore    runs per minute of `argosy explore`, and the time of `--quick` for 50 fields
     reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, compared with kopf
     simulate   time and memory of `argosy simulate` for a day of 200 pods, and a day of 2,000
     verdict    time and memory of the check for lost writes in `argosy chaos test`, for up to a million operations

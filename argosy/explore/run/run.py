@@ -20,9 +20,8 @@ from argosy.deploy.lifecycle import launch, recording
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Step, Trace
-from argosy.explore.run import actions
+from argosy.explore.run import actions, health
 from argosy.explore.run.api import POLL_S, Api
-from argosy.explore.run.checks import health
 from argosy.explore.run.checks.branch import Branch
 from argosy.explore.run.checks.takeover import Takeover
 from argosy.explore.run.injection import Injection

@@ -14,7 +14,7 @@ from argosy.explore.core.checks.clean_run import describe_repeated_errors
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import THROTTLED_REQUESTS
 from argosy.explore.core.trace import Ref
-from argosy.explore.run.checks import health
+from argosy.explore.run import health
 from argosy.explore.run.injection import RECOVERY_QUIET_S, Injection
 from argosy.explore.run.job import Job
 from argosy.explore.run.world import RunFailed, World

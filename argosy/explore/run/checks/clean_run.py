@@ -8,7 +8,7 @@ from argosy.explore.core.checks import logs
 from argosy.explore.core.checks.clean_run import Problem, are_probes, describe_leftovers, find_problems
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.points import Point, build_api_faults
-from argosy.explore.run.checks import health
+from argosy.explore.run import health
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.world import RunFailed
 from argosy.host import RealClock

@@ -22,7 +22,7 @@ from argosy.explore.core.health import find_errors
 from argosy.explore.core.overview import NOT_UNDONE
 from argosy.explore.core.points import format_field
 from argosy.explore.core.trace import READS, Edit, Ref, Step
-from argosy.explore.run.checks import health
+from argosy.explore.run import health
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.job import read_traces
 from argosy.explore.run.sandbox import count_failed_connections

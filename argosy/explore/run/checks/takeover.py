@@ -8,7 +8,8 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from argosy.explore.core.points import CHECKS
-from argosy.explore.run.checks import actors, clean_run, health, restarts, spec
+from argosy.explore.run import health
+from argosy.explore.run.checks import actors, clean_run, restarts, spec
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.sandbox import count_failed_connections
 from argosy.explore.run.world import RunFinished

@@ -8,7 +8,7 @@ import pytest
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Failure, subtract
 from argosy.explore.core.trace import Call
-from argosy.explore.run.checks import health
+from argosy.explore.run import health
 from argosy.explore.run.world import RunFailed
 from tests.unit.argosy.explore.core.traces import ref, trace_of
 
