@@ -79,8 +79,7 @@ def _stands_for_absent(value: object, default: object) -> bool:
 
 def _of_struct(struct: msgspec.Struct) -> list[Member]:
     assigned = getattr(struct, "_argosy_assigned", ())
-    config = struct.__struct_config__
-    found = [Member(config.tag_field, config.tag)] if config.tag_field else []
+    found = list(_tag_members(type(struct)))
     for field in _struct_fields(type(struct)):
         value = getattr(struct, field.name)
         is_assigned = field.name in assigned or bool(getattr(value, "_argosy_assigned", ()))
@@ -91,6 +90,12 @@ def _of_struct(struct: msgspec.Struct) -> list[Member]:
             value = naive_times.with_zones(value)
         found.append(Member(field.key, value, is_omitted, is_assigned, field.list_keys))
     return found
+
+
+@cache
+def _tag_members(cls: type[msgspec.Struct]) -> list[Member]:
+    config = cls.__struct_config__
+    return [Member(config.tag_field, config.tag)] if config.tag_field else []
 
 
 @cache

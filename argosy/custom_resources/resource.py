@@ -7,7 +7,6 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, Self, TypeVar, overload
 
 from argosy.custom_resources.definition import OPTIONS, Definition, define
-from argosy.custom_resources.manifest import build_crd
 from argosy.custom_resources.model import Model, ModelMeta
 from argosy.custom_resources.objects import CustomObjects, SyncCustomObjects
 from argosy.objects.types import JsonObject
@@ -73,6 +72,9 @@ class CustomResource(Model, metaclass=_CustomResourceMeta):
         This class is the storage version unless another has `storage=True`. `conversion` is the CRD's
         `spec.conversion`. Raises TypeError, naming the field, if an annotation cannot be expressed in a CRD.
         """
+        # A running operator needs no schemas, and starts sooner without these modules.
+        from argosy.custom_resources.manifest import build_crd
+
         return build_crd({each: _definition_of(each) for each in (cls, *other_versions)}, conversion)
 
     @classmethod

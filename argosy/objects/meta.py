@@ -148,8 +148,9 @@ def status(obj: Mapping[str, Any]) -> JsonObject:
 
 def key(obj: Mapping[str, Any]) -> str:
     """Return the cache and work queue key: `namespace/name`, or `name` for a cluster-scoped object."""
-    space = namespace(obj)
-    return f"{space}/{name(obj)}" if space else name(obj)
+    found = metadata(obj)
+    space, short = found.get("namespace", ""), found.get("name", "")
+    return str(short) if space == "" else f"{space}/{short}"
 
 
 def split_key(text: str) -> tuple[str, str]:

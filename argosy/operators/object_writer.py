@@ -41,6 +41,8 @@ class UnsavedStatus:
 
     def on_top_of(self, current: JsonObject) -> status_merge.Merged:
         """Return the status that results from making the run's changes to `current`."""
+        if current is self.base:
+            return status_merge.Merged(self.status, [])
         stored = meta.status(self.base)
         base = status_merge.with_defaults(stored, self.initial)
         theirs = status_merge.with_defaults(meta.status(current), create_merge_patch(stored, base))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import inspect
 import logging
 import os
@@ -40,6 +41,8 @@ MAX_NAME_CHARS = 52
 """This leaves room for suffixes such as `-webhook` in names that may have 63 characters."""
 PATIENCE_S = 2.0
 """How long the client retries a read. Informers and work queues retry anyway, and a warning should come early."""
+GC_ALLOCATION_THRESHOLD = 10_000
+"""The allocations between garbage collections. The caches hold JSON, in which a collection finds no cycles."""
 
 
 class Operator:
@@ -164,6 +167,8 @@ class Operator:
         if not logging.getLogger().handlers:
             logs.setup(level)
         logging.captureWarnings(True)
+        if 0 < gc.get_threshold()[0] < GC_ALLOCATION_THRESHOLD:  # Zero switches collections off.
+            gc.set_threshold(GC_ALLOCATION_THRESHOLD)
         try:
             with asyncio.Runner(loop_factory=_loop_factory()) as runner:
                 runner.run(self._run_until_signalled(options))

@@ -71,13 +71,14 @@ class OwnWrites:
     def saw(self, key: str, change: Change) -> None:
         """Queue `key` for a change that an informer reported, unless it is an own write."""
         run = self._runs.get(key)
-        if change in self._expected.get(key, ()):
-            self._expected[key].remove(change)
-            if not self._expected[key]:
+        expected = self._expected.get(key)
+        if expected is not None and change in expected:
+            expected.remove(change)
+            if not expected:
                 del self._expected[key]
         elif run is not None and len(run.seen) < MAX_CHANGES:
             run.seen.add(change)
-        elif run is not None or change.write not in self._user_writes(key):
+        elif run is not None or key not in self._by_user_code or change.write not in self._user_writes(key):
             self.enqueue(key)
 
     def _user_writes(self, key: str) -> list[write_log.Write]:

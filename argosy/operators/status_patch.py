@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+import msgspec
+
 from argosy.custom_resources import lenient
 from argosy.objects import meta
 from argosy.objects.merge_patch import apply_merge_patch, create_merge_patch, is_json_equal
@@ -21,7 +23,8 @@ Patch = JsonObject | list[JsonObject]
 def create(stored: JsonObject, merged: JsonObject, ours: JsonObject, model: type | None) -> Patch:
     """Return the patch from the `stored` status to `merged`, with the nulls that a run set in its status `ours`."""
     patch = create_merge_patch(stored, merged)
-    nulls = [path[1:] for path in lenient.null_fields(model, {"status": ours})]
+    may_have_nulls = b"null" in msgspec.json.encode(ours)  # This is much faster than following the class's hints.
+    nulls = [path[1:] for path in lenient.null_fields(model, {"status": ours})] if may_have_nulls else []
     if not nulls:
         return {"status": patch} if patch else {}
     wanted = meta.copy_object(apply_merge_patch(stored, patch))

@@ -10,11 +10,12 @@ import asyncio
 import contextlib
 import contextvars
 import functools
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
+from argosy.base.context_variables import Bound
 from argosy.client import Client
 from argosy.sdk.loop_thread import LoopThread
 from argosy.tasks import background
@@ -135,18 +136,13 @@ class Jobs:
     def __init__(self) -> None:
         self.unfinished: set[Future[Any]] = set()
 
-    @contextlib.contextmanager
-    def tracking(self) -> Iterator[None]:
+    def tracking(self) -> contextlib.AbstractContextManager[None]:
         """Track the jobs of the current task, and of the tasks that it creates, in this block."""
         loop: Any = asyncio.get_running_loop()
         # asyncio forgets a job once its waiter is cancelled, and has no hook that covers every executor.
-        if has_threads() and getattr(loop.run_in_executor, "func", None) is not _run_tracked:
+        if getattr(loop.run_in_executor, "func", None) is not _run_tracked and has_threads():
             loop.run_in_executor = functools.partial(_run_tracked, loop.run_in_executor)
-        token = _trackers.set((*_trackers.get(), self))
-        try:
-            yield
-        finally:
-            _trackers.reset(token)
+        return Bound(_trackers, (*_trackers.get(), self))
 
     async def wait(self) -> None:
         """Wait until every job has ended."""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import contextvars
 from collections import deque
-from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from typing import Final, NamedTuple
 
+from argosy.base.context_variables import Bound
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -25,14 +25,9 @@ class Write(NamedTuple):
 _log: contextvars.ContextVar[deque[Write] | None] = contextvars.ContextVar("write_log", default=None)
 
 
-@contextlib.contextmanager
-def recording(log: deque[Write]) -> Iterator[None]:
+def recording(log: deque[Write]) -> AbstractContextManager[None]:
     """Append to `log` the writes of this block, and of the tasks and threads that inherit its context."""
-    token = _log.set(log)
-    try:
-        yield
-    finally:
-        _log.reset(token)
+    return Bound(_log, log)
 
 
 def record(response: JsonObject, *, is_deletion: bool) -> None:
