@@ -25,7 +25,7 @@ def rename_on_success(temporary: str, path: str) -> Iterator[None]:
         os.unlink(temporary)
     try:
         yield
-        _sync(temporary)
+        sync_path(temporary)
         os.rename(temporary, path)
     except BaseException:
         with contextlib.suppress(OSError):
@@ -79,10 +79,11 @@ def sync_parent(path: str) -> None:
     Errors are ignored, because not every directory can be read and synced.
     """
     with contextlib.suppress(OSError):
-        _sync(os.path.dirname(path) or ".")
+        sync_path(os.path.dirname(path) or ".")
 
 
-def _sync(path: str) -> None:
+def sync_path(path: str) -> None:
+    """Sync a file or a directory. Raises OSError."""
     fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         sync_to_disk(fd)

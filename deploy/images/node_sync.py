@@ -88,6 +88,14 @@ def sync_node_images(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> l
     return failures
 
 
+def record_builtin_images(layout: Layout, node: str) -> None:
+    """Record that a new node has exactly the built-in images. Raises OSError."""
+    from argosy.deploy.images import archive_contents
+
+    names = archive_contents.list_image_names(builtin_archive_path(layout))
+    _write_checkpoint(layout, node, dict.fromkeys(names, BUILTIN_VERSION))
+
+
 def remove_checkpoint(layout: Layout, node: str) -> None:
     """Make the next sync import every image into a node that has lost them. Raises OSError."""
     atomic_file.remove(_checkpoint_path(layout, node))

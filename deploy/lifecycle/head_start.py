@@ -23,7 +23,7 @@ ARGV_PADDING_BYTES: Final = 8192
 """The bytes of argv padding, which the process and its forks overwrite with their own command lines."""
 MAX_ERROR_BYTES: Final = 1 << 16
 CONTROL_PLANE_MODULES: Final = ("argosy.etcd", "argosy.kinds", "aiohttp.web", "cryptography.x509")
-"""The modules that a control plane needs first. The API server's are split so that etcd can fork in between."""
+"""Modules that every control plane needs, which are imported while the cluster is being configured."""
 
 
 class PrestartedSupervisor:

@@ -37,7 +37,7 @@ THIRD_PARTY_CNI_BIN_DIR: Final = "/opt/cni/bin"
 CNI_BIN_DIRS: Final = ("/usr/lib/cni", THIRD_PARTY_CNI_BIN_DIR, "/usr/libexec/cni")
 BUILTIN_CNI_PLUGINS: Final = ("bridge", "host-local", "loopback", "portmap", "bandwidth")
 
-_UNUSED = (
+UNUSED_PLUGINS: Final = (
     "io.containerd.snapshotter.v1.aufs",
     "io.containerd.snapshotter.v1.btrfs",
     "io.containerd.snapshotter.v1.zfs",
@@ -106,7 +106,7 @@ def _hides_builtin_plugins(mount: Mount) -> bool:
 
 def render_config(*, default_runtime: str, cni_bin: str) -> str:
     """Return the configuration file in format version 2, which containerd 1.6 and newer read."""
-    unused = ", ".join(f'"{name}"' for name in _UNUSED)
+    unused = ", ".join(f'"{name}"' for name in UNUSED_PLUGINS)
     return f"""version = 2
 root = "/var/lib/containerd"
 state = "/run/containerd"

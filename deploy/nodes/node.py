@@ -99,6 +99,10 @@ def compile_packages(root: str = IMPORT_ROOT) -> None:
     Only nodes import the kubelet, and their writes are private, so each would otherwise spend half a second of CPU
     time compiling it. An unwritable directory is ignored.
     """
+    # Nothing else on the host imports this module, and only the code of a checkout changes after its installation.
+    witness = importlib.util.cache_from_source(f"{root}/argosy/node_agent/journalctl.py")
+    if os.path.exists(witness) and not os.path.islink(f"{root}/argosy/node_agent"):
+        return
     import compileall
 
     for package in ("argosy", "argosy/node_agent"):  # a symlink in a checkout, which is not followed

@@ -1,7 +1,7 @@
 """The zygote, which speeds up cluster startup by importing modules once and forking each Python process.
 
 Startup is dominated by a dozen processes that import mostly the same modules. The zygote, an early fork of the
-supervisor (`head_start`), imports them in the order needed. Each fork behaves like `python -m MODULE`: it is the
+supervisor (`head_start`), imports them before any fork. Each fork behaves like `python -m MODULE`: it is the
 supervisor's child, with its own session, network namespace, log, sockets and command line, and shares only
 copy-on-write memory. A node's PID 1 is forked too, and in turn forks its kubelet and proxy. No thread or event loop
 exists at the time of a fork.
@@ -35,8 +35,6 @@ from argosy.deploy.supervisor.heap_holes import fill_heap_holes
 
 RESPONSE_TIMEOUT_S: Final = 30.0
 """The timeout for the zygote's response. Importing a module can take seconds on a busy machine."""
-PRELOAD_DELAY_S: Final = 0.02
-"""How long to wait for another fork request before preloading the next module."""
 MAX_MESSAGE_BYTES: Final = 1 << 16
 MAX_FDS: Final = 16
 BOOT_MODULE: Final = "argosy.deploy.nodes.boot"
@@ -58,7 +56,7 @@ class Zygote:
         self._link, self._pid = link, pid
 
     def preload_modules(self, log: str, modules: Sequence[str]) -> None:
-        """Send the zygote its log file and the modules to preload while idle. Call this before the first fork.
+        """Send the zygote its log file and the modules to preload. Call this before the first fork.
 
         Errors are ignored here, because the first fork then fails too.
         """
@@ -144,15 +142,14 @@ def _clear_attribute_cache() -> None:
 
 
 def serve_fork_requests(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
-    """Fork a child for each request on the socket `link`, importing `modules` while idle.
+    """Fork a child for each request on the socket `link`, after importing `modules`.
 
     Like `fork`, this returns in several processes: each child gets the command line that it must run, and the parent
     gets None once the socket closes.
     """
-    waiting, pause_s, prepared = deque(modules), 0.0, 0
+    waiting, prepared = deque(modules), 0
     while True:
-        while waiting and not wait_readable(link, timeout_s=pause_s):
-            pause_s = 0.0
+        while waiting and not wait_readable(link, timeout_s=0):
             _load(waiting.popleft())
         data, fds, _, _ = socket.recv_fds(link, MAX_MESSAGE_BYTES, MAX_FDS)
         if not data:
@@ -162,12 +159,14 @@ def serve_fork_requests(link: socket.socket, modules: Sequence[str]) -> list[str
             waiting = deque([*waiting, *order["ahead"]])
             _redirect_output(order["log"], fds[0])
             continue
-        pause_s = PRELOAD_DELAY_S
+        # A module that is imported after a fork would dirty pages that the earlier forks share.
+        while waiting:
+            _load(waiting.popleft())
         for module in order["loads"]:
             # The module will run as __main__, so it must not be in sys.modules already.
             sys.modules.pop(_load(module), None)
         gc.freeze()
-        if len(sys.modules) != prepared:
+        if len(sys.modules) > prepared:
             _clear_attribute_cache()
             fill_heap_holes()
             prepared = len(sys.modules)
