@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping
 
-from tests.bench import usage
+from tests.bench import usage, whole_clusters
 from tests.bench.bench import Bench
 from tests.bench.table import Table
 from tests.bench.usage import Usage
@@ -16,6 +16,7 @@ from tests.bench.usage import Usage
 SETTLE_S = 35.0
 """By then the zygote has exited. Its CPU time belongs to startup, but is added to the supervisor's when it exits."""
 QUIET_S = 60.0
+COMPARED_QUIET_S = 20.0
 AIM_MIB = 300.0
 AIM_PERCENT = 15.0
 
@@ -30,13 +31,23 @@ def measure(bench: Bench) -> Iterator[Table]:
     time.sleep(QUIET_S)
     after = usage.read_process_tree(root, memory=True)
     yield _table(names, before, after, time.monotonic() - begun)
+    yield from whole_clusters.compare(bench, "an idle cluster", ("MiB", "% of a core"), _idle_costs, rounds=3)
+
+
+def _idle_costs(cluster: whole_clusters.Running) -> tuple[float, float]:
+    time.sleep(SETTLE_S)
+    before_s, begun = usage.cpu_s(cluster.read_processes()), time.monotonic()
+    time.sleep(COMPARED_QUIET_S)
+    after = cluster.read_processes(memory=True)
+    percent = 100 * (usage.cpu_s(after) - before_s) / (time.monotonic() - begun)
+    return sum(each.pss_bytes for each in after) / (1 << 20), percent
 
 
 def _table(
     names: Mapping[int, str], before: Mapping[int, Usage], after: Mapping[int, Usage], seconds: float
 ) -> Table:
     table = Table(
-        f"an idle cluster of 3 nodes: PSS, and processor time over {seconds:.0f} s",
+        f"an idle cluster of 3 nodes: PSS, and CPU time over {seconds:.0f} s",
         ("process", "MiB", "% of a core"),
     )
     sums = {False: [0.0, 0.0], True: [0.0, 0.0]}

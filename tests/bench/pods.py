@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
+from argosy import Client
 from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.spec.layout import Layout
 from argosy.node_agent.pod_spec.security import container_security, sandbox_security
@@ -15,11 +16,13 @@ from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.objects.types import JsonObject
 from argosy.testing import Cluster
 from argosy.wire.grpc_network import GrpcNetwork
+from tests.bench import whole_clusters
 from tests.bench.bench import Bench, CannotMeasure, median, quantile
 from tests.bench.table import Table
 
 ROUNDS = 12
 BURST = 30
+COMPARED_PODS = 7
 IMAGE = "busybox"
 COMMAND = ["sleep", "3600"]
 NAMESPACE = "bench-pods"
@@ -49,6 +52,17 @@ def measure(bench: Bench) -> Iterator[Table]:
         f"{BURST} pods at once over 3 nodes: all Running after {burst_s:.1f} s, {BURST / burst_s:.1f}/s"
     )
     yield table
+    title = "one pod, from the create to Running"
+    yield from whole_clusters.compare(bench, title, ("s",), lambda each: asyncio.run(_start_pods(each)), rounds=3)
+
+
+async def _start_pods(cluster: whole_clusters.Running) -> tuple[float]:
+    """Return the median time of a pod's start over REST. The earlier pods keep running, so no teardown overlaps."""
+    async with Client.connect(cluster.kubeconfig, transport="rest") as api, asyncio.timeout(300):
+        await api.namespaces.create({"metadata": {"name": NAMESPACE}})
+        while not (await api.serviceaccounts.list(namespace=NAMESPACE)).items:
+            await asyncio.sleep(0.05)
+        return (median([await _until_running(api, [f"pod-{number}"]) for number in range(COMPARED_PODS)]),)
 
 
 async def _all(cluster: Cluster) -> tuple[list[float], list[float], list[float], float]:
@@ -107,7 +121,16 @@ async def _bare(runtime: CriRuntime, image: rt.Image, uid: str, *, is_confined: 
 async def _through(cluster: Cluster, names: list[str], *, node: str = "") -> float:
     """Create the pods, return the seconds until a watch shows all of them Running, and delete them."""
     api = cluster.client()
-    pods = api.resource("", "v1", "pods")
+    try:
+        return await _until_running(api, names, node)
+    finally:
+        for name in names:
+            await api.pods.delete(name, namespace=NAMESPACE, grace_period_s=0)
+        await api.close()
+
+
+async def _until_running(api: Client, names: list[str], node: str = "") -> float:
+    pods = api.pods
     waiting = set(names)
     version = (await pods.list(namespace=NAMESPACE)).resource_version
 
@@ -128,9 +151,6 @@ async def _through(cluster: Cluster, names: list[str], *, node: str = "") -> flo
             return await following - begun
     finally:
         following.cancel()
-        for name in names:
-            await pods.delete(name, namespace=NAMESPACE, grace_period_s=0)
-        await api.close()
 
 
 def _pod(name: str, node: str) -> JsonObject:

@@ -113,7 +113,7 @@ def real_cluster(programs: Path, *, control_plane_flags: Sequence[str] = ()) -> 
         node = _prepare_node(programs, directory, server.kubeconfig)
         processes["node"] = stack.enter_context(_run(node, directory / "node.log"))
         with SyncClient.connect(server.kubeconfig) as client:
-            wait_until(lambda: _is_ready(client, processes, directory), "the real node is ready", START_S, poll_s=0.5)
+            wait_until(lambda: _is_ready(client, processes, directory), "the real node is ready", START_S, poll_s=0.1)
         yield RealCluster(server.kubeconfig, {name: each.pid for name, each in processes.items()}, directory)
 
 
