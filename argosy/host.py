@@ -93,6 +93,8 @@ class Disk(Protocol):
 class RealClock:
     now = staticmethod(time.time)
     monotonic = staticmethod(time.monotonic)
+    thread_cpu_s = staticmethod(time.thread_time)
+    """The CPU time of the calling thread. It is not part of `Clock`, because no simulated code may depend on it."""
 
 
 _VARIANTS = "89ab"

@@ -14,10 +14,8 @@ import sys
 from collections.abc import Mapping
 from typing import IO, Final
 
-import uvloop
-
 from argosy import logs
-from argosy.daemon import flags, process_memory
+from argosy.daemon import event_loop, flags, process_memory
 from argosy.etcd.config import Config, peer_url_to_address
 from argosy.etcd.consensus.admission import DataDirMismatchError, MemberRemovedError
 from argosy.etcd.errors import UnknownCommandError
@@ -63,7 +61,7 @@ def run_member(config: Config, host: Host) -> int:
     """Run one member until it is stopped, and return the process's exit code."""
     try:
         with _lock(config.data_dir):
-            uvloop.run(_run(config, host))
+            event_loop.run(_run(config, host))
     except WalOwnerMismatch as error:
         log.error("refusing to start with these flags on this data directory", error=error)
         return 3

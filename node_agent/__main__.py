@@ -15,11 +15,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import aiohttp.web  # noqa: F401  # by the server, at once: what is loaded here is shared (deploy/supervisor/zygote.py)
-import uvloop
 
 from argosy import logs
 from argosy.base.optional_dependencies import require_tracing_extra
 from argosy.client import Client
+from argosy.daemon import event_loop
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.flags import parse
 from argosy.daemon.fork import set_process_name
@@ -270,7 +270,7 @@ if __name__ == "__main__":
     set_process_name("kubelet")  # Node scripts find its namespaces with `pidof kubelet`.
     logs.setup(settings.log_level, settings.log_file)
     try:
-        uvloop.run(main(settings))
+        event_loop.run(main(settings))
     except (OSError, ValueError) as error:
         if settings.log_file:
             log.error("kubelet failed", error=error)

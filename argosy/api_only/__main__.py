@@ -47,9 +47,8 @@ def main() -> None:
     options = flags.parse(Config, "argosy-api-only", "Run a Kubernetes control plane in a single process.")
     lazy_dataclasses.install()
     with fast_imports.fast_imports():
-        import uvloop
-
         from argosy.api_only.control_plane import ControlPlane
+        from argosy.daemon import event_loop
 
         # The API server would import this later, and aiohttp would then read all of the system's CAs.
         importlib.import_module("argosy.control_plane.apiserver.edges.rest.start")
@@ -65,7 +64,7 @@ def main() -> None:
     layout = Layout(options.name)
     config, host = cluster.require_config(layout), real_host()
     control_plane = ControlPlane(layout, config, listening[0], host, Http2Network())
-    uvloop.run(_serve(layout, control_plane, renewal.renew_periodically(layout, config, host.clock, os.environ)))
+    event_loop.run(_serve(layout, control_plane, renewal.renew_periodically(layout, config, host.clock, os.environ)))
 
 
 async def _serve(layout: Layout, control_plane: ControlPlane, renewing: Coroutine[Any, Any, None]) -> None:
@@ -79,7 +78,6 @@ async def _serve(layout: Layout, control_plane: ControlPlane, renewing: Coroutin
     )
     jobs = (
         background.run_with_restarts(process_memory.trim_heap_periodically, "memory upkeep"),
-        process_memory.defer_full_gc_until(control_plane.ready),
         _report_ready(control_plane),
         renewing,
     )

@@ -14,6 +14,7 @@ from types import MappingProxyType
 from typing import Final, Protocol, TypeVar
 
 from argosy import versions
+from argosy.daemon import stalls
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 _ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
@@ -102,7 +103,18 @@ def resource_usage_metrics() -> list[MetricLines]:
         for sample in metric.samples
     ]
     help_text = "Number of asyncio tasks and threads, the equivalent of goroutines"
-    return [*found, render_family("gauge", "go_goroutines", help_text, _count_tasks() + threading.active_count())]
+    tasks = render_family("gauge", "go_goroutines", help_text, _count_tasks() + threading.active_count())
+    return [*found, tasks, *_stall_metrics(stalls.COUNTS)]
+
+
+def _stall_metrics(counts: stalls.StallCounts) -> list[MetricLines]:
+    by_name = {(name,): count for name, count in counts.stalls.items()}
+    stalled = "Number of callbacks that held the event loop for long, in CPU time"
+    waited = "Number of times that the event loop was blocked, descheduled or frozen"
+    return [
+        render_family("counter", "argosy_event_loop_stalls_total", stalled, by_name, ("callback",)),
+        render_family("counter", "argosy_event_loop_waits_total", waited, counts.waits),
+    ]
 
 
 def _count_tasks() -> int:

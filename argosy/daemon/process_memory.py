@@ -45,24 +45,7 @@ GC_ALLOCATION_THRESHOLD: Final = 10_000
 700 the collections take up to a tenth of a write's time.
 """
 
-FULL_GC_SLOWDOWN_FACTOR: Final = 100
-"""The factor by which full garbage collections are made rarer while the cache is being filled."""
-
 
 def reduce_gc_frequency(allocation_threshold: int = GC_ALLOCATION_THRESHOLD) -> None:
     """Make garbage collections rarer, for a process that creates many long-lived objects."""
     gc.set_threshold(allocation_threshold)
-
-
-async def defer_full_gc_until(ready: asyncio.Event) -> None:
-    """Make full garbage collections rare until `ready` is set, and then call `gc.freeze` and restore their frequency.
-
-    This speeds up a process that loads a large cache at startup. The cached objects have no reference cycles, so
-    collections find nothing. With 20,000 pods, each would pause the process for a third of a second, and together
-    they would take 40% of the startup time.
-    """
-    young, middle, old = gc.get_threshold()
-    gc.set_threshold(young, middle, FULL_GC_SLOWDOWN_FACTOR * old)
-    await ready.wait()
-    gc.freeze()
-    gc.set_threshold(young, middle, old)

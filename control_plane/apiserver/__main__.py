@@ -6,15 +6,13 @@ import asyncio
 import signal
 from collections.abc import Callable, Coroutine
 
-import uvloop
-
 from argosy import logs
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import start as _edge  # noqa: F401  # as above
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.request import User
+from argosy.daemon import event_loop, process_memory
 from argosy.daemon import flags as configuration
-from argosy.daemon import process_memory
 from argosy.host import real_host
 from argosy.tasks import background
 from argosy.wire.http2.network import Http2Network
@@ -30,10 +28,7 @@ async def _serve(
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, server.stop)
-    jobs = [
-        background.run_with_restarts(process_memory.trim_heap_periodically, "memory upkeep"),
-        process_memory.defer_full_gc_until(server.ready),
-    ]
+    jobs = [background.run_with_restarts(process_memory.trim_heap_periodically, "memory upkeep")]
     if companion is not None:
         jobs.append(_run_when_ready(server, companion))
     tending = [background.spawn(job, "upkeep") for job in jobs]
@@ -68,7 +63,7 @@ def serve(config: Config, default_grpc_user: User | None = None, companion: Comp
     cannot start.
     """
     process_memory.reduce_gc_frequency()
-    uvloop.run(_serve(config, default_grpc_user, companion))
+    event_loop.run(_serve(config, default_grpc_user, companion))
 
 
 if __name__ == "__main__":

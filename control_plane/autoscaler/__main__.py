@@ -7,15 +7,13 @@ import dataclasses
 import socket
 import sys
 
-import uvloop
-
 from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
 from argosy.control_plane.autoscaler.nodes.provider import PricingModel
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.daemon import flags, process_memory
+from argosy.daemon import event_loop, flags, process_memory
 from argosy.daemon.entry import build_client, run_until_signal
 from argosy.host import Host, real_host
 from argosy.wire.http2.network import Http2Network
@@ -31,11 +29,11 @@ def main() -> int:
     try:
         options.validate()
         if options.has_node_groups:
-            uvloop.run(_try_provider(options, host))
+            event_loop.run(_try_provider(options, host))
     except ValueError as error:
         print(error, file=sys.stderr)
         return 2
-    uvloop.run(_run(options, host))
+    event_loop.run(_run(options, host))
     return 0
 
 

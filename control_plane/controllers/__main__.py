@@ -7,13 +7,11 @@ import socket
 import sys
 from collections.abc import Iterator
 
-import uvloop
-
 from argosy import logs, work_queue
 from argosy.control_plane.controllers.base import MetricsProvider
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.manager import ControllerManager, select_controllers
-from argosy.daemon import flags, process_memory
+from argosy.daemon import event_loop, flags, process_memory
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.component_server import ComponentServer
 from argosy.daemon.entry import build_client, run_together, run_until_signal
@@ -32,7 +30,7 @@ def main() -> int:
     except ValueError as error:
         print(error, file=sys.stderr)
         return 2
-    uvloop.run(_run(options, real_host()))
+    event_loop.run(_run(options, real_host()))
     return 0
 
 

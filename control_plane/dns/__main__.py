@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import uvloop
-
 from argosy import logs
 from argosy.control_plane.dns.config import Config
 from argosy.control_plane.dns.heartbeat import Heartbeat
 from argosy.control_plane.dns.metrics_endpoint import build_metrics_servers
 from argosy.control_plane.dns.server import DnsServer
+from argosy.daemon import event_loop
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.entry import build_client, run_together, run_until_signal
 from argosy.daemon.flags import parse
@@ -28,4 +27,4 @@ async def main(config: Config) -> None:
 if __name__ == "__main__":
     flags = parse(Config, "argosy.control_plane.dns", "Run the cluster DNS server.")
     logs.setup(flags.log_level, flags.log_file)
-    uvloop.run(main(flags))
+    event_loop.run(main(flags))

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import uvloop
-
 from argosy import logs
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.controller import IngressController
 from argosy.control_plane.ingress.nginx_process import NginxProcess
+from argosy.daemon import event_loop
 from argosy.daemon.entry import build_client, run_until_signal
 from argosy.daemon.flags import parse
 from argosy.host import real_host
@@ -23,4 +22,4 @@ async def main(config: Config) -> None:
 if __name__ == "__main__":
     flags = parse(Config, "argosy.control_plane.ingress", "Run the cluster's ingress controller.")
     logs.setup(flags.log_level, flags.log_file)
-    uvloop.run(main(flags))
+    event_loop.run(main(flags))

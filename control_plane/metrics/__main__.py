@@ -6,8 +6,6 @@ import asyncio
 import resource
 import sys
 
-import uvloop
-
 from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.aggregated.access import Access
@@ -16,7 +14,7 @@ from argosy.control_plane.aggregated.server import AggregatedServer
 from argosy.control_plane.metrics import node_tls
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.server import MetricsServer
-from argosy.daemon import flags, process_memory
+from argosy.daemon import event_loop, flags, process_memory
 from argosy.daemon.entry import build_client, run_until_signal
 from argosy.host import Host, real_host
 from argosy.wire.http_pool import PooledHttpClient
@@ -32,7 +30,7 @@ def main() -> int:
     except ValueError as error:
         print(error, file=sys.stderr)
         return 2
-    uvloop.run(_run(options, real_host()))
+    event_loop.run(_run(options, real_host()))
     return 0
 
 

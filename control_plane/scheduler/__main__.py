@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import sys
 
-import uvloop
-
 from argosy import logs
 from argosy.base.errors import UserError
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.daemon import flags, process_memory
+from argosy.daemon import event_loop, flags, process_memory
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.component_server import ComponentServer
 from argosy.daemon.entry import build_client, run_together, run_until_signal
@@ -40,7 +38,7 @@ def main() -> None:
     logs.setup(config.log_level, config.log_file)
     process_memory.reduce_gc_frequency()
     try:
-        uvloop.run(serve(config))
+        event_loop.run(serve(config))
     except UserError as error:
         log.error("cannot start the scheduler", error=error)
         sys.exit(2)

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import uvloop
-
 from argosy import logs
+from argosy.daemon import event_loop
 from argosy.daemon.entry import Runnable, build_client, run_together, run_until_signal
 from argosy.daemon.flags import parse
 from argosy.deploy.failover.config import Config
@@ -38,4 +37,4 @@ async def main(config: Config) -> None:
 if __name__ == "__main__":
     flags = parse(Config, "argosy.deploy.failover", "Provide failover between control planes on several machines.")
     logs.setup(flags.log_level, flags.log_file)
-    uvloop.run(main(flags))
+    event_loop.run(main(flags))

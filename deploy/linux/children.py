@@ -27,6 +27,8 @@ from argosy.files.log_rotation import open_process_log
 _PR_SET_CHILD_SUBREAPER: Final = 36
 
 
+SETTINGS_ENV: Final = ("ARGOSY_DEFER_WRITES", "ARGOSY_STALL_MS")
+"""The variables that pass from `argosy up` to every component."""
 LOW_OVERHEAD_ENV: Final = {
     "MALLOC_ARENA_MAX": "2",
     "OPENBLAS_NUM_THREADS": "1",
@@ -54,7 +56,7 @@ def inherit_environment(names: Sequence[str]) -> dict[str, str]:
 
 def child_environment() -> dict[str, str]:
     """Return the environment of a cluster's processes on the host."""
-    return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH", "ARGOSY_DEFER_WRITES")), **LOW_OVERHEAD_ENV}
+    return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH", *SETTINGS_ENV)), **LOW_OVERHEAD_ENV}
 
 
 def kill_session(leader: subprocess.Popen[bytes]) -> None:

@@ -250,7 +250,7 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
             *([service("proxy", proxy, "proxy.err", 1)] if config.has_proxy else []),
         ],
         "environment": {
-            **children.inherit_environment(("PYTHONPATH", "ARGOSY_DEFER_WRITES")),
+            **children.inherit_environment(("PYTHONPATH", *children.SETTINGS_ENV)),
             "PATH": f"{containerd.search_path()}:{cni_bin}",
             "HOME": "/root",
             "LANG": "C.UTF-8",

@@ -20,11 +20,9 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-import uvloop
-
 from argosy import logs
 from argosy.client import Client
-from argosy.daemon import process_memory
+from argosy.daemon import event_loop, process_memory
 from argosy.daemon.flags import option, parse
 from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
@@ -52,8 +50,6 @@ MAX_CONCURRENT_API_CALLS = 150
 RESTART_DELAY_S = 1.0
 MAX_FAILED_STARTS = 3
 """After this many failures of a kubelet whose node has never been Ready, the process fails, so that it is noticed."""
-GC_ALLOCATION_THRESHOLD = 200_000
-"""Allocations between runs of the cycle collector. It is high because each pod is hundreds of long-lived objects."""
 
 
 @dataclass(frozen=True)
@@ -290,8 +286,8 @@ if __name__ == "__main__":
         "Run many hollow nodes, which only simulate their pods, in one process.",
     )
     logs.setup(settings.log_level, settings.log_file)
-    process_memory.reduce_gc_frequency(GC_ALLOCATION_THRESHOLD)
+    process_memory.reduce_gc_frequency()
     try:
-        uvloop.run(main(settings))
+        event_loop.run(main(settings))
     except (OSError, ValueError) as error:
         sys.exit(f"argosy.node_agent.hollow.nodes: {error}")

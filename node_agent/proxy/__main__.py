@@ -9,10 +9,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-import uvloop
-
 from argosy import logs
 from argosy.base.well_known import POD_BRIDGE
+from argosy.daemon import event_loop
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.entry import Runnable, build_client, run_together, run_until_signal
 from argosy.daemon.flags import parse
@@ -212,4 +211,4 @@ if __name__ == "__main__":
     flags = parse(Config, "argosy.node_agent.proxy", "Run a node's Service proxy (kube-proxy).")
     logs.setup(flags.log_level, flags.log_file)
     set_sysctls()
-    uvloop.run(main(flags))
+    event_loop.run(main(flags))

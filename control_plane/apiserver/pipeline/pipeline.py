@@ -24,6 +24,7 @@ from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import Virtua
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
 from argosy.control_plane.apiserver.state.storage.etcd import LATENCY_CALLBACK
 from argosy.control_plane.apiserver.types import offload
+from argosy.daemon import stalls
 from argosy.kinds.extensions.api_service import API_SERVICE
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -76,6 +77,7 @@ class RequestPipeline:
         server is overloaded.
         """
         offload.begin_request(request.user.name)
+        stalls.activity.set((request.verb, request.resource.kind.plural, request.namespace, request.name))
         action = attributes_for_request(request)
         flow = request.flow = self.flow_control.classify(action)
         seats = 1

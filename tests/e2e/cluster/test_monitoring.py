@@ -27,7 +27,7 @@ from tests.e2e.conftest import command_in_node
 CLIENT_METRICS = "rest_client_requests_total rest_client_request_duration_seconds_bucket"
 USAGE = """
 process_cpu_seconds_total process_resident_memory_bytes process_open_fds process_max_fds process_start_time_seconds
-go_goroutines
+go_goroutines argosy_event_loop_stalls_total argosy_event_loop_waits_total
 """
 PROCESS_METRICS = f"kubernetes_build_info {USAGE} {CLIENT_METRICS}"
 KUBELET = f"""

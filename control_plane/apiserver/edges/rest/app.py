@@ -41,6 +41,7 @@ from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.pipeline.subresources.dispatch import STREAMING_SUBRESOURCES
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, User, WatchResult
+from argosy.daemon import stalls
 from argosy.host import Host
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -268,6 +269,7 @@ class RestServer:
     ) -> web.StreamResponse:
         """Serve a non-resource URL, such as /healthz or a discovery document."""
         action = AuthzAttributes(user, http.method.lower(), path=http.path)
+        stalls.activity.set((action.verb, http.path))
         async with self._hold_seat(http, action):
             return await self._authorize_and_serve_path(http, action, record)
 

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import gc
 import subprocess
 import sys
 
 from argosy.daemon import process_memory
 from tests.root import ROOT
-from tests.scene import real_time, scene
 
 COUNT, SIZE = 100, 900_000
 
@@ -39,21 +37,3 @@ def test_freed_memory_is_returned_to_the_os() -> None:
     """Use a fresh process, because the blocks could fit into memory that other tests freed."""
     script = f"from {__name__} import *; asyncio.run(check_memory_released())"
     subprocess.run([sys.executable, "-c", script], check=True, cwd=ROOT)
-
-
-@scene(real_time)
-async def test_startup_objects_are_frozen_out_of_gc() -> None:
-    usual, frozen = gc.get_threshold(), gc.get_freeze_count()
-    ready = asyncio.Event()
-    sparing = asyncio.create_task(process_memory.defer_full_gc_until(ready))
-    try:
-        await asyncio.sleep(0)
-        assert gc.get_threshold()[2] > 10 * usual[2]
-        cached = [{"metadata": {"name": [number]}} for number in range(10_000)]
-        ready.set()
-        await sparing
-        assert gc.get_freeze_count() - frozen > 3 * len(cached)
-        assert gc.get_threshold() == usual
-    finally:
-        # Nothing is unfrozen, because that would also thaw what tests/conftest.py froze.
-        gc.set_threshold(*usual)

@@ -1,0 +1,250 @@
+"""Finds, logs and counts the callbacks that hold a server's event loop for long.
+
+A server has one thread, so a long callback delays every request and can cost a Lease. Timing each callback would slow
+all of them down, and uvloop has no hook for it. So the monitor samples instead: a timer that counts the process's CPU
+time raises SIGPROF, and the handler notes which callback is running. That timer stands still in an idle process.
+
+A loop can also stop without using CPU time, because it is blocked in a system call, descheduled or frozen. A
+heartbeat notices that, and it is reported as a wait, for which no callback is blamed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import gc
+import signal
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from types import FrameType
+from typing import Final
+
+from argosy import logs
+from argosy.host import RealClock
+
+DEFAULT_THRESHOLD_S: Final = 0.1
+SAMPLES_PER_THRESHOLD: Final = 10
+"""A callback's CPU time is accurate to one sample, or to the kernel's tick if that is longer."""
+HEARTBEAT_S: Final = 1.0
+MIN_WAIT_S: Final = 0.5
+"""A heartbeat that is this much later than the loop's CPU time explains is reported as a wait."""
+MAX_LOG_BURST: Final = 30
+"""After this many lines, only the longest stall of each heartbeat is logged."""
+MAX_NAMES: Final = 50
+OTHER_NAME: Final = "other"
+GC_NAME: Final = "garbage collection"
+MAX_PLACES: Final = 64
+PLACE_FRAMES: Final = 4
+MAX_ACTIVITY_CHARS: Final = 200
+_PLUMBING: Final = (
+    *("asyncio", "uvloop", "aiohttp", "contextlib"),
+    *("argosy.tasks", "argosy.daemon.entry", "argosy.daemon.event_loop", "argosy.daemon.gc_pacer", __name__),
+)
+"""The modules that only run other code, and whose functions therefore say nothing about a callback."""
+
+log = logs.get("stalls")
+
+activity: ContextVar[tuple[str, ...]] = ContextVar("activity", default=())
+"""Words that say what the current task works on, such as a request's verb and resource. They appear in the log."""
+
+
+@dataclass
+class StallCounts:
+    """The stalls and waits of an event loop, for its metrics."""
+
+    stalls: Counter[str] = field(default_factory=lambda: Counter({OTHER_NAME: 0}))
+    waits: int = 0
+
+
+COUNTS: Final = StallCounts()
+"""The counts of this process."""
+
+
+@dataclass
+class _Callback:
+    """One run of a callback, or one step of a task, that has been sampled at least once."""
+
+    root: FrameType | None
+    """The callback's outermost frame. It is None for code without one, such as the loop's own."""
+    name: str
+    task: str = ""
+    activity: tuple[str, ...] = ()
+    cpu_s: float = 0.0
+    gc_s: float = 0.0
+    """The part of `cpu_s` that garbage collection took."""
+    places: dict[str, float] = field(default_factory=dict)
+    """The CPU time by the innermost functions of the samples."""
+
+
+class StallMonitor:
+    """Watches an event loop that runs in the main thread. A process can have only one, because it uses signals."""
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        base: FrameType,
+        threshold_s: float = DEFAULT_THRESHOLD_S,
+        counts: StallCounts = COUNTS,
+        on_heartbeat: Callable[[], None] = lambda: None,
+    ) -> None:
+        """Set up the monitor. `base` is the frame of the function that runs the loop."""
+        self._loop = loop
+        self._base = base
+        self._threshold_s = threshold_s
+        self._counts = counts
+        self._on_heartbeat = on_heartbeat
+        self._clock = RealClock()
+        self._thread = threading.get_ident()
+        self._sampled: list[_Callback] = []
+        """The callbacks sampled since `_report_sampled` last ran. Only the last one can still be running."""
+        self._is_sampling = False
+        self._sampled_cpu_s = self._clock.thread_cpu_s()
+        self._gc_begun_s = 0.0
+        self._unsampled_gc_s = 0.0
+        self._beat_s = self._beat_cpu_s = 0.0
+        self._timer: asyncio.TimerHandle | None = None
+        self._resumed_in = ""
+        self._log_credit = MAX_LOG_BURST
+        self._longest_unlogged: _Callback | None = None
+        self._unlogged = 0
+
+    @contextlib.contextmanager
+    def watching(self) -> Iterator[None]:
+        """Watch the loop during the `with` block."""
+        for number, handler in ((signal.SIGPROF, self._sample), (signal.SIGALRM, self._note_late_heartbeat)):
+            signal.signal(number, handler)
+            signal.siginterrupt(number, False)  # System calls made through ctypes are not retried after EINTR.
+        interval_s = self._threshold_s / SAMPLES_PER_THRESHOLD
+        signal.setitimer(signal.ITIMER_PROF, interval_s, interval_s)
+        gc.callbacks.append(self._time_collection)
+        self._schedule_heartbeat()
+        try:
+            yield
+        finally:
+            for timer, number in ((signal.ITIMER_PROF, signal.SIGPROF), (signal.ITIMER_REAL, signal.SIGALRM)):
+                signal.setitimer(timer, 0)
+                signal.signal(number, lambda *_: None)  # A signal may be pending, and would end the process.
+            gc.callbacks.remove(self._time_collection)
+            assert self._timer is not None
+            self._timer.cancel()
+            self._report_sampled()
+
+    def _sample(self, _number: int, frame: FrameType | None) -> None:
+        """Charge the CPU time since the last sample to the running callback.
+
+        Python runs a signal handler only between bytecodes, so a long call into C arrives here as one long sample.
+        """
+        if self._is_sampling:
+            return
+        self._is_sampling = True
+        try:
+            frames = self._own_frames(frame)
+            root = frames[0] if frames else None
+            if not self._sampled:
+                # This runs before any task's next step, so two steps of one task are never taken for one.
+                self._loop.call_soon_threadsafe(self._report_sampled)
+            if not self._sampled or root is None or self._sampled[-1].root is not root:
+                task = asyncio.current_task(self._loop)
+                name = frames[0].f_code.co_qualname if frames else OTHER_NAME
+                self._sampled.append(_Callback(root, name, task.get_name() if task else ""))
+            callback = self._sampled[-1]
+            before_s, self._sampled_cpu_s = self._sampled_cpu_s, self._clock.thread_cpu_s()
+            used_s, place = self._sampled_cpu_s - before_s, _describe(frames)
+            callback.cpu_s += used_s
+            callback.gc_s += min(self._unsampled_gc_s + self._running_gc_s(), used_s)
+            self._unsampled_gc_s = 0.0
+            callback.activity = activity.get()
+            if place in callback.places or len(callback.places) < MAX_PLACES:
+                callback.places[place] = callback.places.get(place, 0.0) + used_s
+        finally:
+            self._is_sampling = False
+
+    def _own_frames(self, frame: FrameType | None) -> list[FrameType]:
+        """Return the running callback's frames, outermost first, without those of `_PLUMBING`."""
+        found = []
+        while frame is not None and frame is not self._base:
+            if not frame.f_globals.get("__name__", "").startswith(_PLUMBING):
+                found.append(frame)
+            frame = frame.f_back
+        return found[::-1]
+
+    def _time_collection(self, phase: str, _info: dict[str, int]) -> None:
+        if threading.get_ident() != self._thread:
+            return
+        if phase == "start":
+            self._gc_begun_s = self._clock.thread_cpu_s()
+        else:
+            self._unsampled_gc_s += self._running_gc_s()
+            self._gc_begun_s = 0.0
+
+    def _running_gc_s(self) -> float:
+        """Return the unsampled CPU time of the collection in progress, whose end is where a sample often falls."""
+        if not self._gc_begun_s:
+            return 0.0
+        begun_s, self._gc_begun_s = self._gc_begun_s, self._clock.thread_cpu_s()
+        return self._gc_begun_s - begun_s
+
+    def _report_sampled(self) -> None:
+        sampled, self._sampled = self._sampled, []
+        for callback in sampled:
+            callback.root = None
+            if callback.cpu_s < self._threshold_s:
+                continue
+            if callback.gc_s > callback.cpu_s / 2:
+                callback.name = GC_NAME
+            stalls = self._counts.stalls
+            stalls[callback.name if callback.name in stalls or len(stalls) < MAX_NAMES else OTHER_NAME] += 1
+            if self._log_credit:
+                self._log_credit -= 1
+                _log_stall(callback)
+                continue
+            self._unlogged += 1
+            if self._longest_unlogged is None or callback.cpu_s > self._longest_unlogged.cpu_s:
+                self._longest_unlogged = callback
+
+    def _schedule_heartbeat(self) -> None:
+        self._beat_s, self._beat_cpu_s = self._clock.monotonic(), self._clock.thread_cpu_s()
+        self._resumed_in = ""
+        signal.setitimer(signal.ITIMER_REAL, HEARTBEAT_S + MIN_WAIT_S)
+        self._timer = self._loop.call_later(HEARTBEAT_S, self._heartbeat)
+
+    def _note_late_heartbeat(self, _number: int, frame: FrameType | None) -> None:
+        self._resumed_in = _describe(self._own_frames(frame))
+
+    def _heartbeat(self) -> None:
+        late_s = self._clock.monotonic() - self._beat_s - HEARTBEAT_S
+        waited_s = late_s - (self._clock.thread_cpu_s() - self._beat_cpu_s)
+        if waited_s >= MIN_WAIT_S:
+            self._counts.waits += 1
+            where = {"resumed_in": self._resumed_in} if self._resumed_in else {}
+            log.info("the event loop waited without using CPU time", wait_ms=round(1000 * waited_s), **where)
+        if self._longest_unlogged is None:
+            self._log_credit = min(self._log_credit + 1, MAX_LOG_BURST)
+        else:
+            _log_stall(self._longest_unlogged, shorter_omitted=self._unlogged - 1)
+            self._longest_unlogged, self._unlogged = None, 0
+        self._schedule_heartbeat()
+        self._on_heartbeat()
+
+
+def _describe(frames: list[FrameType]) -> str:
+    return ">".join(frame.f_code.co_qualname for frame in frames[-PLACE_FRAMES:])
+
+
+def _log_stall(callback: _Callback, shorter_omitted: int = 0) -> None:
+    details = {
+        "gc_ms": round(1000 * callback.gc_s),
+        "task": "" if callback.task.startswith("Task-") else callback.task,
+        "request": " ".join(filter(None, callback.activity))[:MAX_ACTIVITY_CHARS],
+        "mostly_in": max(callback.places, key=callback.places.__getitem__),
+        "shorter_omitted": shorter_omitted,
+    }
+    log.warning(
+        "a callback held the event loop",
+        callback=callback.name,
+        cpu_ms=round(1000 * callback.cpu_s),
+        **{key: value for key, value in details.items() if value},
+    )
