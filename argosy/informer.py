@@ -36,6 +36,7 @@ from argosy.sdk.listing.cache import by_namespace as by_namespace
 from argosy.sdk.listing.cache import by_owner_uid as by_owner_uid
 from argosy.sdk.listing.selection import Selection, field_selector, label_selector
 from argosy.tasks import background
+from argosy.tasks.slices import SLICE_ITEMS, consume_in_slices
 
 log = logs.get("argosy.informer")
 
@@ -43,13 +44,12 @@ BACKOFF_MAX_S: Final = 10.0
 REMOVED_BACKOFF_MAX_S: Final = 2.0
 """The longest backoff for a resource whose CRD was deleted, so that a recreated one is noticed soon."""
 PAGE_ITEMS: Final = 1000
-YIELD_EVERY_ITEMS: Final = 500
-"""While processing a long list, yield to the event loop after this many items."""
 RESUMABLE_STATUS_CODES: Final = (429, 502, 503, 504)
 """A server that was overloaded or away still has the changes, and a list would only add to its load."""
 
 _Listed = tuple[str, str, JsonObject]
 """An object's key, its resourceVersion and the transformed object."""
+_Listing = list[_Listed]
 
 
 class Source(Protocol):
@@ -241,7 +241,7 @@ class Informer:
                 await self._pause(delay_s or retries.MIN_DELAY_S, error)
 
     async def _stay_empty(self) -> None:
-        await self._replace((), "")
+        await self._replace([], "")
         await asyncio.get_running_loop().create_future()
 
     async def _list_until_done(self, consistent: bool) -> None:
@@ -296,7 +296,7 @@ class Informer:
         version = "" if consistent else self.resource_version or "0"
         # At version "0", servers ignore the limit and paginate only if the response would be too large.
         limit = PAGE_ITEMS if version in ("", "0") else 0
-        listed: list[_Listed] = []
+        listed: _Listing = []
         continue_ = ""
         while True:
             try:
@@ -316,14 +316,16 @@ class Informer:
                 limit = 0
                 continue_ = ""
                 continue
-            listed.extend(
-                (meta.key(obj), meta.resource_version(obj), self._apply_transform(obj)) for obj in page.items
+            items, listed_version, continue_ = list(page.items), page.resource_version, page.continue_
+            del page  # Freeing 10,000 pods in one step would take a tenth of a second.
+            await consume_in_slices(
+                lambda obj: listed.append((meta.key(obj), meta.resource_version(obj), self._apply_transform(obj))),
+                items,
             )
-            continue_ = page.continue_
             if not continue_:
                 break
         callbacks = self._on_relist if self.has_synced else ()
-        await self._replace(listed, page.resource_version)
+        await self._replace(listed, listed_version)
         for callback in callbacks:
             callback()
         self._access.succeeded("list")
@@ -333,16 +335,19 @@ class Informer:
     def _apply_transform(self, obj: JsonObject) -> JsonObject:
         return self._transform(obj) if self._transform else obj
 
-    async def _replace(self, listed: Sequence[_Listed], version: str) -> None:
-        present = dict.fromkeys(key for key, _, _ in listed)
-        for key in [key for key in self._cache if key not in present]:
-            self._remove(key, None)
-        for number, (key, revision, transformed) in enumerate(listed):
+    async def _replace(self, listed: _Listing, version: str) -> None:
+        """Make the cache hold exactly the objects in `listed`, which is emptied."""
+
+        def put(item: _Listed) -> None:
+            key, revision, transformed = item
             old = self._cache.get(key)
             if old is None or meta.resource_version(old) != revision:
                 self._put(key, transformed)
-            if number % YIELD_EVERY_ITEMS == YIELD_EVERY_ITEMS - 1:
-                await asyncio.sleep(0)
+
+        present = dict.fromkeys(key for key, _, _ in listed)
+        missing = [key for key in self._cache if key not in present]
+        await consume_in_slices(lambda key: self._remove(key, None), missing)
+        await consume_in_slices(put, listed)
         self.resource_version = version
         self.has_synced = True
         self._synced.set()
@@ -356,7 +361,12 @@ class Informer:
             resource_version=self.resource_version,
             bookmarks=True,
         )
+        applied = 0
         async for batch in batches:
+            if applied >= SLICE_ITEMS:  # Batches that have already arrived follow each other without a wait.
+                applied = 0
+                await asyncio.sleep(0)
+            applied += len(batch)
             for event in batch:
                 if event.type is EventType.DELETED:
                     self._remove(meta.key(event.object), event.object)

@@ -56,7 +56,7 @@ UNFINISHED_PODS_SELECTOR = "status.phase!=Succeeded,status.phase!=Failed"
 MAX_LOGGED_NODES: Final = 5
 """The most nodes that the debug log names for each filter and for the scores of a decision."""
 YIELD_EVERY_PODS = 16
-"""The scheduling loop yields to the event loop after this many decisions."""
+"""The scheduling loop yields to the event loop after this many decisions, and after one that read every pod."""
 NO_CANDIDATE_MESSAGE: Final = "no candidate node for preemption"
 
 AttemptOutcome = cycle.Placement | UnschedulableResult | Exception
@@ -322,13 +322,14 @@ class Scheduler:
                 self._writer.release_slot()
                 await self.queue.wait()
                 continue
+            scans = self.snapshot.pod_scans
             if queued.lane:
                 self._writer.release_slot()
                 self._schedule_in_background(queued)
             else:
                 self._attempt(queued)
             decisions += 1
-            if decisions % YIELD_EVERY_PODS == 0:
+            if decisions % YIELD_EVERY_PODS == 0 or scans != self.snapshot.pod_scans:
                 await asyncio.sleep(0)
 
     def _attempt(self, queued: QueuedPod) -> None:

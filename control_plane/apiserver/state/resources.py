@@ -11,9 +11,9 @@ from functools import cached_property
 from typing import Final, Protocol
 
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
-from argosy.control_plane.apiserver.state.cache.resource_cache import FieldGetter, ResourceCache
+from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
-from argosy.kinds.kind import Kind, ServedVersion, Subresource
+from argosy.kinds.kind import FieldGetter, Kind, ServedVersion, Subresource
 from argosy.objects import meta
 from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
 from argosy.objects.types import JsonObject

@@ -93,6 +93,8 @@ class PodGroupCounts:
         self._namespace_labels = namespace_labels
         self._keys: OrderedDict[CountColumnKey, None] = OrderedDict()
         self._index: PodSelectorIndex[CountColumnKey] = PodSelectorIndex(namespace_labels)
+        self.scans = 0
+        """How often all placed pods have been read."""
 
     def counts_per_node(
         self, groups: tuple[PodGroup, ...], placed: Iterable[tuple[int, JsonObject]], *, with_deleting: bool
@@ -109,10 +111,11 @@ class PodGroupCounts:
         if len(self._keys) >= MAX_GROUPS:
             self._drop(next(iter(self._keys)))
         self._keys[key] = None
+        self.scans += 1
         self._index.add(key, groups[0])
         column = self._columns.int_column(("group", key))
         for row, pod in placed:
-            if self._counts(key, pod) and groups[0].matches(pod, self._namespace_labels):
+            if groups[0].matches(pod, self._namespace_labels) and self._counts(key, pod):
                 column[row] += 1
         return column
 

@@ -277,6 +277,11 @@ class Snapshot:
         for name, row in self.rows.items():
             yield row, meta.labels(self.nodes[name])
 
+    @property
+    def pod_scans(self) -> int:
+        """How often all placed pods have been read, which a new pod selector requires."""
+        return self._groups.scans
+
     def _placed_pods(self) -> Iterator[tuple[int, JsonObject]]:
         for info, name in self._pods.values():
             row = self.rows.get(name)

@@ -5,13 +5,16 @@ from collections.abc import Awaitable, Callable
 
 from argosy.client import Client
 from argosy.host import SeededRng
-from argosy.informer import Cache, InformerFactory, by_label
+from argosy.informer import Cache, Informer, InformerFactory, by_label
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import virtual
+from argosy.tasks import background
+from argosy.tasks.slices import SLICE_ITEMS
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene
+from tests.turns import WorkPerTurn
 
 
 def config_map(name: str, value: str = "", **labels: str) -> JsonObject:
@@ -250,3 +253,16 @@ def test_an_object_that_breaks_an_index_function_is_only_left_out_of_that_index(
         cache.put(key, obj)
     cache.pop("c")
     assert (cache.index_values("app"), cache.keys()) == (["web"], ["a", "b"])
+
+
+@scene(run)
+async def test_a_long_list_is_processed_in_slices(api: MemoryApi, client: Client, factory: InformerFactory) -> None:
+    for number in range(3 * SLICE_ITEMS):
+        api.put("configmaps", config_map(f"cm-{number}"))
+    transforms, handlers = WorkPerTurn(), WorkPerTurn()
+    host = virtual.virtual_host(asyncio.get_running_loop(), 1)
+    informer = Informer(client.configmaps, host, transform=transforms.counted(dict))
+    informer.add_handler(added=handlers.counted(len))
+    await background.wait_first(informer.run(), informer.wait_synced())
+    assert (transforms.total, handlers.total) == (3 * SLICE_ITEMS, 3 * SLICE_ITEMS)
+    assert max(transforms.most, handlers.most) <= SLICE_ITEMS

@@ -38,6 +38,7 @@ from argosy.control_plane.apiserver.edges.rpc.targets import validate_object_tar
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.pipeline.verbs.list_options import encode_continue_token
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.list_json import list_json
 from argosy.control_plane.apiserver.state.request import (
@@ -54,6 +55,7 @@ from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
+from argosy.tasks.slices import map_in_slices
 from argosy.wire.grpc_health import HealthService
 from argosy.wire.grpc_reflection import ReflectionService
 from argosy.wire.rpc import DEFAULT_CLIENT_MESSAGE_BYTES, Call, Methods, RpcError, Unary, count_within, parse_message
@@ -306,19 +308,7 @@ class GrpcApi:
         assert isinstance(result, ListResult)
         if record is not None and record.logs_response_body:
             record.set_response_body(list_json(result))
-        served, version = result.resource, result.resource.api_version
-        if options.metadata_only:
-            items = [entry.metadata_json(version, options.with_annotations) for entry in result.entries]
-        elif options.without_managed_fields:
-            items = [
-                watch_events.json_without_managed_fields(entry.in_version(served.conversion, version)[0])
-                for entry in result.entries
-            ]
-        elif served.is_storage_version:
-            items = [entry.raw for entry in result.entries]
-        else:
-            items = [entry.in_version(served.conversion, version)[1] for entry in result.entries]
-        return _encode_page(result, items, request, max_bytes)
+        return _encode_page(result, await _item_json(result, options), request, max_bytes)
 
     async def _create(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
         message = parse_request(pb.CreateRequest, body)
@@ -471,6 +461,21 @@ class GrpcApi:
                 raise to_rpc_error(errors.bad_request("the request is not a valid protobuf message")) from None
 
         return handle
+
+
+async def _item_json(result: ListResult, options: ListOptions) -> list[bytes]:
+    """Return the JSON of each of a list's items, in the version and form that the client asked for."""
+    served, version = result.resource, result.resource.api_version
+    if served.is_storage_version and not (options.metadata_only or options.without_managed_fields):
+        return [entry.raw for entry in result.entries]
+
+    def encode(entry: CacheEntry) -> bytes:
+        if options.metadata_only:
+            return entry.metadata_json(version, options.with_annotations)
+        obj, raw = entry.in_version(served.conversion, version)
+        return watch_events.json_without_managed_fields(obj) if options.without_managed_fields else raw
+
+    return await map_in_slices(encode, result.entries)
 
 
 def _encode_page(result: ListResult, items: list[bytes], request: ApiRequest, max_bytes: int) -> bytes:

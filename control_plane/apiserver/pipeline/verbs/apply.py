@@ -64,7 +64,8 @@ def decode_apply_configuration(request: ApiRequest, kind: str) -> JsonObject:
     """Decode the apply configuration from the YAML or JSON body, and check its name and namespace."""
     decoded = decode_body(request.body, "application/apply-patch+yaml", expected_kind=kind)
     applied = decoded.obj
-    if whole_floats.may_contain(orjson.dumps(applied)):  # Upstream converts the body from YAML to JSON first.
+    # Upstream converts the body from YAML to JSON first.
+    if whole_floats.may_contain(decoded.encoded or orjson.dumps(applied)):
         applied = whole_floats.to_integers(applied)
     if decoded.duplicates:
         if request.write_options.field_validation == body.FIELD_VALIDATION_STRICT:

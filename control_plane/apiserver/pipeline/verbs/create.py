@@ -138,10 +138,9 @@ async def _attempt(
             if await context.store.read(key) is not None:  # The cache may not have a new object yet.
                 raise RevisionConflict(None)
             return entry_after_write(served, cache_key, 0, encoding)
+        write = partial(context.feeder.own_writes.run, key, partial(context.store.create, key, allocations=claims))
         try:
-            revision, encoding = await write_with_size_fallback(
-                served, encoding, partial(context.store.create, key, allocations=claims)
-            )
+            revision, encoding = await write_with_size_fallback(served, encoding, write)
         except AllocationConflict as taken:
             context.allocator.record_conflict(claims, taken)
             continue

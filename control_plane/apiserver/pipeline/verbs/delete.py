@@ -326,18 +326,19 @@ async def delete_collection(context: HandlerContext, request: ApiRequest) -> Lis
     """Delete all objects that match the selectors and return them as a list. Raises ApiError on failure."""
     options = parse_delete_options(request)
     listed = await reads.list_unconverted(context, request)
-    gate = asyncio.Semaphore(CONCURRENT_DELETES)
+    remaining = iter(listed.entries)
 
-    async def one(entry: CacheEntry) -> None:
-        space = meta.namespace(entry.obj)
-        single = replace(request, verb="delete", namespace=space, name=meta.name(entry.obj), body=b"")
-        async with gate:
+    async def delete_remaining() -> None:
+        for entry in remaining:
+            space = meta.namespace(entry.obj)
+            single = replace(request, verb="delete", namespace=space, name=meta.name(entry.obj), body=b"")
             try:
                 await delete_object(context, single, options)
             except errors.ApiError as error:
                 if error.code != 404:
                     raise
+            await asyncio.sleep(0)  # A delete that changes nothing does not wait for etcd.
 
-    await asyncio.gather(*(one(entry) for entry in listed.entries))
+    await asyncio.gather(*(delete_remaining() for _ in listed.entries[:CONCURRENT_DELETES]))
     await preconvert_entries(request.resource, listed.entries)
     return listed

@@ -5,7 +5,9 @@ Lists at a past revision that the cache cannot serve are read from etcd.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
+from functools import partial
 from itertools import islice
 
 from argosy.control_plane.apiserver.pipeline.verbs import list_options
@@ -18,10 +20,12 @@ from argosy.control_plane.apiserver.pipeline.verbs.context import (
 from argosy.control_plane.apiserver.pipeline.verbs.list_options import MATCH_EXACT, MATCH_NOT_OLDER_THAN
 from argosy.control_plane.apiserver.pipeline.verbs.selection import SelectionPredicate
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
 from argosy.control_plane.apiserver.state.storage.etcd import FutureRevision, RevisionCompacted
-from argosy.control_plane.apiserver.state.storage.store import PAGE_ITEMS, undecryptable_error
+from argosy.control_plane.apiserver.state.storage.store import PAGE_ITEMS, StoredValue, undecryptable_error
 from argosy.objects import errors
+from argosy.tasks.slices import SLICE_ITEMS, map_in_slices
 
 FUTURE_REVISION_TIMEOUT_S = 3.0
 
@@ -101,33 +105,36 @@ async def _from_cache(
     `revision` becomes the list's resourceVersion. If more objects follow, the result includes a continue token.
     """
     found = await selections.select_entries(request, selection, start)
-    entries, following = _take_page(request, found, limit)
-    if following is None:
+    # Count before the page is measured, because the cache can change meanwhile.
+    total = request.resource.cache.count(selection.namespace, start)
+    entries, has_more = await _take_page(request, found, limit)
+    if not has_more:
         return ListResult(request.resource, entries, str(revision))
     token = list_options.encode_continue_token(revision, entries[-1].key)
     exact = selection.labels.matches_everything and not selection.fields.terms
-    remaining = request.resource.cache.count(selection.namespace, following.key) if exact else None
-    return ListResult(request.resource, entries, str(revision), token, remaining)
+    return ListResult(request.resource, entries, str(revision), token, total - len(entries) if exact else None)
 
 
-def _take_page(
-    request: ApiRequest, found: Iterator[CacheEntry], limit: int
-) -> tuple[list[CacheEntry], CacheEntry | None]:
-    """Take one page of a list from `found`, and return (its entries, the first entry of the next page or None).
+async def _take_page(request: ApiRequest, found: Iterator[CacheEntry], limit: int) -> tuple[list[CacheEntry], bool]:
+    """Take one page of a list from `found`, and return (its entries, whether more follow).
 
     The page has at most `limit` entries (0 is unlimited) and respects the request's `limit_bytes`.
     """
-    limit_bytes = request.options.limit_bytes
+    limit_bytes, is_slow_to_measure = request.options.limit_bytes, request.options.metadata_only
     if not limit_bytes:
-        return list(islice(found, limit) if limit > 0 else found), next(found, None)
+        return list(islice(found, limit) if limit > 0 else found), next(found, None) is not None
+    if is_slow_to_measure:
+        found = iter(list(islice(found, limit + 1) if limit > 0 else found))
     entries: list[CacheEntry] = []
     size = 0
     for entry in found:
         size += _size(request, entry)
         if entries and (len(entries) == limit or 0 < limit_bytes < size):
-            return entries, entry
+            return entries, True
         entries.append(entry)
-    return entries, None
+        if is_slow_to_measure and len(entries) % SLICE_ITEMS == 0:
+            await asyncio.sleep(0)
+    return entries, False
 
 
 def _size(request: ApiRequest, entry: CacheEntry) -> int:
@@ -174,7 +181,7 @@ async def _from_etcd(
     async for page in context.store.iter_pages(prefix, at, limit or PAGE_ITEMS, revision):
         for key, why in page.undecryptable.items():
             raise undecryptable_error(key, why)
-        read = [cache.decode(item.key[len(cache.prefix) :], item.value, item.revision) for item in page.items]
+        read = await map_in_slices(partial(_entry_for, cache), page.items)
         found = [entry for entry in read if selection.match is None or selection.match(entry.obj)]
         wanted = {entry.key for entry in await selections.filter_by_converted_fields(request, selection, found)}
         for index, entry in enumerate(read):
@@ -188,3 +195,12 @@ async def _from_etcd(
                 exact = selection.match is None and selection.match_converted is None
                 return ListResult(request.resource, entries, str(revision), token, left if exact else None)
     return ListResult(request.resource, entries, str(revision))
+
+
+def _entry_for(cache: ResourceCache, item: StoredValue) -> CacheEntry:
+    """Return the entry for a value from etcd. Few objects change between two pages, so it is usually cached."""
+    key = item.key[len(cache.prefix) :]
+    cached = cache.get(key)
+    if cached is not None and cached.revision == item.revision:
+        return cached
+    return cache.decode(key, item.value, item.revision)

@@ -399,7 +399,8 @@ async def replace_in_etcd(
     """
     key = served.cache.prefix + old.key
     replace = partial(context.store.replace, key, revision=old.revision, allocations=claims)
-    revision, encoding = await write_with_size_fallback(served, encoding, replace)
+    write = partial(context.feeder.own_writes.run, key, replace)
+    revision, encoding = await write_with_size_fallback(served, encoding, write)
     entry = entry_after_write(served, old.key, revision, encoding)
     context.feeder.remember_write(key, entry)
     return entry

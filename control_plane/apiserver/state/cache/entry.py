@@ -41,6 +41,12 @@ class CacheEntry:
         # Earlier releases did not store every unset field.
         return CacheEntry(key, revision, obj, orjson.dumps(obj) if empty_values.complete(obj) else raw).as_served()
 
+    @staticmethod
+    def from_complete_value(key: str, value: bytes, revision: int) -> CacheEntry:
+        """Do what `from_etcd_value` does for a value that this server has encoded, which lacks no field."""
+        raw = codec.insert_resource_version(value, revision)
+        return CacheEntry(key, revision, orjson.loads(raw), raw).as_served()
+
     def as_served(self) -> CacheEntry:
         """Return the entry that readers get for this stored object, which is nearly always the same one."""
         served = service.without_hidden_fields(self.obj) if self.obj.get("kind") == "Service" else None

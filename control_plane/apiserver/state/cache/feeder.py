@@ -26,14 +26,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import heapq
-from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Final, Protocol
 
 from argosy import logs
+from argosy.control_plane.apiserver.state.cache.contents import CacheContents
 from argosy.control_plane.apiserver.state.cache.continuity import NewestChanges
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.history import HistoryRetention
+from argosy.control_plane.apiserver.state.cache.own_writes import OwnWrites
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watch_keepalive import WatchKeepalive
 from argosy.control_plane.apiserver.state.storage.etcd import (
@@ -42,11 +45,12 @@ from argosy.control_plane.apiserver.state.storage.etcd import (
     WatchRequests,
     prefix_range_end,
 )
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage, StoredValue
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.tasks import background
+from argosy.tasks.slices import map_in_slices
 from argosy.wire.rpc import RpcError
 
 INITIAL_RETRY_DELAY_S: Final = 0.1
@@ -58,10 +62,6 @@ STALL_TIMEOUT_S: Final = 2.0
 FIRST_PROGRESS_DELAY_S: Final = 0.02
 """The delay before the first progress request. Most awaited revisions arrive sooner."""
 PROGRESS_INTERVAL_S: Final = 0.1
-MAX_RECENT_WRITES: Final = 2048
-"""The limit on the number of this server's own writes that are kept until the watch delivers them."""
-MAX_RECENT_WRITE_BYTES: Final = 32 << 20
-"""The limit on the total size of this server's own writes that are kept until the watch delivers them."""
 MAX_BUFFERED_CHANGES: Final = 100_000
 """The limit on changes buffered while a new cache is being listed. Beyond it, the list starts over."""
 PROGRESS_REQUEST: Final = pb.WatchRequest(progress_request=pb.WatchProgressRequest())
@@ -79,6 +79,15 @@ class KeySet:
         self.names: set[str] = set()
         self.revision: Callable[[], int] = lambda: 0
         """Returns the revision up to which `names` is complete."""
+
+
+@dataclass
+class _Listing:
+    """What a list of etcd found, by the prefixes of the caches and key sets that take it over."""
+
+    contents: dict[str, CacheContents] = field(default_factory=dict)
+    names: dict[str, set[str]] = field(default_factory=dict)
+    revision: int = 0
 
 
 class CacheListener(Protocol):
@@ -117,9 +126,7 @@ class CacheFeeder:
         self._waiters: list[tuple[int, int, asyncio.Future[None]]] = []
         """A heap of (awaited revision, sequence number, future). The number breaks ties, as futures are unordered."""
         self._sequence = 0
-        self._recent_writes: OrderedDict[tuple[str, int], CacheEntry] = OrderedDict()
-        """This server's writes by key and revision, kept so that their watch events need not be decoded."""
-        self._recent_write_bytes = 0
+        self.own_writes = OwnWrites()
         self._loading: dict[str, list[pb.Event]] = {}
         """Events buffered by prefix while a new cache is listed, since the list's revision is known only later."""
         self._loads = 0
@@ -183,12 +190,12 @@ class CacheFeeder:
                 self._loading[prefix] = []
                 if old is None:
                     self._caches[prefix] = cache
-                entries, revision = await self._read(prefix, cache)
+                listing = await self._read(prefix, cache)
                 if loads == self._loads:
                     break
-            cache.reset([entry for _, entry in entries], revision)
+            cache.replace_contents(listing.contents.get(prefix) or cache.empty_contents(), listing.revision)
             for event in self._loading[prefix]:
-                if event.kv.mod_revision > revision:
+                if event.kv.mod_revision > listing.revision:
                     self._apply_to(cache, event)
             self._caches[prefix] = cache
         finally:
@@ -207,18 +214,8 @@ class CacheFeeder:
 
         This does nothing if the event arrived before etcd's response to the write.
         """
-        if entry.revision <= self.revision:
-            return
-        self._recent_writes[key, entry.revision] = entry
-        self._recent_write_bytes += len(entry.raw)
-        while len(self._recent_writes) > MAX_RECENT_WRITES or self._recent_write_bytes > MAX_RECENT_WRITE_BYTES:
-            self._recent_write_bytes -= len(self._recent_writes.popitem(last=False)[1].raw)
-
-    def _pop_recent_write(self, key: str, revision: int) -> CacheEntry | None:
-        entry = self._recent_writes.pop((key, revision), None)
-        if entry is not None:
-            self._recent_write_bytes -= len(entry.raw)
-        return entry
+        if entry.revision > self.revision:
+            self.own_writes.remember(key, entry)
 
     async def wait_until_consistent(self) -> int:
         """Wait until the watch caches reflect every etcd write made before this call, and return their revision.
@@ -301,31 +298,33 @@ class CacheFeeder:
                 log.warning("cannot read from etcd", error=str(error))
                 await asyncio.sleep(INITIAL_RETRY_DELAY_S)
 
-    async def _read(
-        self, prefix: str, cache: ResourceCache | None = None
-    ) -> tuple[list[tuple[str, CacheEntry]], int]:
-        """List all objects under an etcd prefix at one revision, and return ([(etcd key, entry), …], that revision).
+    async def _read(self, prefix: str, cache: ResourceCache | None = None) -> _Listing:
+        """List all objects under an etcd prefix at one revision, and index them page by page.
 
         If `cache` is given, it decodes all values. Otherwise each is decoded by the watch cache to which its key
         belongs.
         """
-        found: list[tuple[str, CacheEntry]] = []
-        revision = 0
+        listing = _Listing()
         async for page in self._store.iter_pages(prefix):
-            revision = page.revision
+            listing.revision = page.revision
             if cache is None and page.newest is not None:
                 self._newest.record_listed(page.newest)
             for key, why in page.undecryptable.items():
                 self._mark_undecryptable(key, why, cache)
-            for item in page.items:
-                routed = (cache, item.key[len(prefix) :]) if cache is not None else self._route(item.key)
-                if routed is not None and isinstance(routed[0], ResourceCache):
-                    entry = self._decode(routed[0], routed[1], item.key, item.value, item.revision)
-                    if entry is not None:
-                        found.append((item.key, entry))
-                elif routed is not None:
-                    found.append((item.key, CacheEntry(routed[1], item.revision, {}, b"")))
-        return found, revision
+            await map_in_slices(partial(self._add_listed, listing, cache), page.items)
+        return listing
+
+    def _add_listed(self, listing: _Listing, cache: ResourceCache | None, item: StoredValue) -> None:
+        routed = (cache, item.key[len(cache.prefix) :]) if cache is not None else self._route(item.key)
+        if routed is None:
+            return
+        owner, key = routed
+        if isinstance(owner, KeySet):
+            listing.names.setdefault(owner.prefix, set()).add(key)
+        elif (entry := self._decode(owner, key, item.key, item.value, item.revision)) is not None:
+            if owner.prefix not in listing.contents:
+                listing.contents[owner.prefix] = owner.empty_contents()
+            listing.contents[owner.prefix].put(entry, None)
 
     async def _load(self) -> None:
         for cache in self._caches.values():
@@ -333,30 +332,20 @@ class CacheFeeder:
         self._newest = NewestChanges()
         self._is_history_unchecked = False
         self._reload_requested = False
-        found, revision = await self._read(REGISTRY_PREFIX)
+        listing = await self._read(REGISTRY_PREFIX)
         if self._reload_requested:
             raise RevisionCompacted("a reload was requested during the list")
         if not self.ready.is_set():
             self._expire_watchers()
             self.revision = 0
         self._loads += 1
-        self._recent_writes.clear()
-        self._recent_write_bytes = 0
-        by_prefix: dict[str, list[CacheEntry]] = {prefix: [] for prefix in self._caches}
-        names: dict[str, set[str]] = {prefix: set() for prefix in self._sets}
-        for key, entry in found:
-            routed = self._route(key)
-            assert routed is not None
-            if isinstance(routed[0], ResourceCache):
-                by_prefix[routed[0].prefix].append(entry)
-            else:
-                names[routed[0].prefix].add(entry.key)
+        self.own_writes.forget_finished()
         for prefix, cache in self._caches.items():
-            cache.reset(by_prefix.get(prefix, ()), revision)
+            cache.replace_contents(listing.contents.get(prefix) or cache.empty_contents(), listing.revision)
             cache.has_synced |= not cache.undecryptable
         for prefix, keys in self._sets.items():
-            keys.names = names.get(prefix, set())
-        self._reached(revision)
+            keys.names = listing.names.get(prefix, set())
+        self._reached(listing.revision)
         self.ready.set()
         if self.listener is not None:
             self.listener.on_reload()
@@ -439,7 +428,8 @@ class CacheFeeder:
         self, cache: ResourceCache, cache_key: str, key: str, value: bytes, revision: int
     ) -> CacheEntry | None:
         try:
-            return cache.decode(cache_key, value, revision)
+            decode = cache.decode_own if self.own_writes.is_running(key, value) else cache.decode
+            return decode(cache_key, value, revision)
         except ValueError as error:
             log.error("skipping a stored object that cannot be decoded", key=key, error=error)
             return None
@@ -566,7 +556,7 @@ class CacheFeeder:
             self._store.forget_key(key)
             self._change(cache, cache_key, None, revision)
             return
-        entry = self._pop_recent_write(key, revision)
+        entry = self.own_writes.pop(key, revision)
         if entry is None:
             try:
                 stored = self._store.decrypt(event.kv)

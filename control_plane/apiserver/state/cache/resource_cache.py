@@ -10,20 +10,20 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
+from argosy.control_plane.apiserver.state.cache.contents import CacheContents
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import ObjectChange
 from argosy.control_plane.apiserver.state.cache.history import ChangeHistory
 from argosy.control_plane.apiserver.state.cache.label_views import LabelSelectorCache
 from argosy.control_plane.apiserver.state.cache.ordered_entries import OrderedEntries
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
+from argosy.kinds.kind import FieldGetter
 from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
 
 INDEX_ALL: Final = ""
 INDEX_BY_NAMESPACE: Final = "metadata.namespace"
 INDEX_BY_KEY: Final = "key"
 
-FieldGetter = Callable[[JsonObject], str]
 EntryDecoder = Callable[[str, bytes, int], CacheEntry]
 
 
@@ -45,19 +45,16 @@ class ResourceCache:
         self,
         prefix: str,
         indexed: Mapping[str, FieldGetter] | None = None,
-        decode: EntryDecoder = CacheEntry.from_etcd_value,
+        decode: EntryDecoder | None = None,
     ) -> None:
-        """Create an empty cache. `decode` builds an entry from (key, value in etcd, revision)."""
+        """Create an empty cache. `decode` builds a custom resource's entry from (key, value in etcd, revision)."""
         self.prefix = prefix
-        self.decode = decode
+        self.decode = decode or CacheEntry.from_etcd_value
+        self.decode_own = decode or CacheEntry.from_complete_value
+        """The decoder for a value that this server has just encoded."""
         self._indexed = dict(indexed or {})
-        self._entries: dict[str, CacheEntry] = {}
-        self.size_bytes = 0
-        """The total size of the objects as JSON."""
-        self._ordered = OrderedEntries()
+        self._contents = self.empty_contents()
         self._views = LabelSelectorCache()
-        self._by_field: dict[str, dict[str, dict[str, CacheEntry]]] = {name: {} for name in self._indexed}
-        """The objects by indexed field, then by that field's value, then by key."""
         self.history = ChangeHistory()
         self._watchers: dict[tuple[str, str], dict[int, CacheWatcher]] = {}
         """Watchers by bucket, an (index, value) pair. Each is in the narrowest bucket that covers its selectors."""
@@ -73,7 +70,12 @@ class ResourceCache:
         """Whether all objects could be decrypted at some time, as an informer needs in order to sync."""
 
     def __len__(self) -> int:
-        return len(self._entries)
+        return len(self._contents.by_key)
+
+    @property
+    def size_bytes(self) -> int:
+        """The total size of the objects as JSON."""
+        return self._contents.size_bytes
 
     @property
     def watcher_count(self) -> int:
@@ -86,11 +88,11 @@ class ResourceCache:
 
     def get(self, key: str) -> CacheEntry | None:
         """Return the cached entry for a key, which is `namespace/name` or a cluster-scoped name, or None."""
-        return self._entries.get(key)
+        return self._contents.by_key.get(key)
 
     def entries(self) -> Collection[CacheEntry]:
         """Return a live, unordered view of all objects."""
-        return self._entries.values()
+        return self._contents.by_key.values()
 
     def select(self, namespace: str = "", field: str = "", value: str = "") -> list[CacheEntry]:
         """Return objects in key order, optionally limited to a namespace and to one value of an indexed field."""
@@ -103,40 +105,48 @@ class ResourceCache:
         value.
         Consume the iterator before the cache changes again.
         """
-        if field not in self._by_field:
-            return self._ordered.iter_entries(namespace, start)
-        found = self._by_field[field].get(value, {})
+        if field not in self._contents.by_field:
+            return self._contents.ordered.iter_entries(namespace, start)
+        found = self._contents.by_field[field].get(value, {})
         space = f"{namespace}/" if namespace else ""
         return (found[key] for key in sorted(found) if key >= start and key.startswith(space))
 
     def count(self, namespace: str = "", start: str = "") -> int:
         """Return the number of objects in a namespace, or in all namespaces, from key `start` on."""
-        return self._ordered.count(namespace, start)
+        return self._contents.ordered.count(namespace, start)
 
     def select_by_labels(self, labels: Selector) -> OrderedEntries:
         """Return the objects that match a label selector."""
-        return self._views.matching_entries(labels, self._entries.values())
+        return self._views.matching_entries(labels, self._contents.by_key.values())
 
     def has_index(self, field: str) -> bool:
         """Return whether this cache indexes its objects by the given field."""
-        return field in self._by_field
+        return field in self._contents.by_field
 
     # Methods for the feeder
 
+    def empty_contents(self) -> CacheContents:
+        """Return a place to collect a full list for `replace_contents`."""
+        return CacheContents(self._indexed)
+
     def reset(self, entries: Iterable[CacheEntry], revision: int) -> None:
-        """Replace the contents with a full list at `revision`, and close all watchers, which have missed changes."""
-        self._entries.clear()
-        self.size_bytes = 0
-        self._views.clear()
-        for values in self._by_field.values():
-            values.clear()
-        self.history.clear(revision)
+        """Do what `replace_contents` does, for a list that is short enough to index in one step."""
+        contents = self.empty_contents()
         for entry in entries:
-            self._put(entry, None)
+            contents.put(entry, None)
+        self.replace_contents(contents, revision)
+
+    def replace_contents(self, contents: CacheContents, revision: int) -> None:
+        """Replace the contents with a full list at `revision`, and close all watchers, which have missed changes."""
+        viewed = self._contents.by_key  # Admission plugins hold views of this very dict, from `entries`.
+        viewed.clear()
+        viewed.update(contents.by_key)
+        self._contents, contents.by_key = contents, viewed
+        self._views.clear()
+        self.history.clear(revision)
         # A list does not show when objects were deleted, so anything may have changed up to its revision.
         self.changed_revision = revision
         self.load_count += 1
-        self._ordered = OrderedEntries(self._entries.values())
         self.ready = True
         self.close_watchers()
 
@@ -164,41 +174,21 @@ class ResourceCache:
 
     def apply_change(self, key: str, entry: CacheEntry | None, revision: int) -> None:
         """Apply one change from etcd and notify the watchers. `entry` is the new state, or None for a deletion."""
-        old = self._entries.get(key)
+        old = self._contents.by_key.get(key)
         if entry is None and old is None:
             return
         if old is not None and revision <= old.revision:
             return
-        if entry is None:
-            self._remove(key, old)
-            self._ordered.remove(key)
-        else:
-            self._put(entry, old)
-            self._ordered.put(entry)
+        if entry is not None:
+            self._contents.put(entry, old)
+        elif old is not None:
+            self._contents.remove(old)
         self._views.apply_change(entry, old)
         self.changed_revision = revision
         change = ObjectChange(revision, entry, old)
         self.history.add(change)
         for watcher in self._watchers_of(change):
             watcher.push(change)
-
-    def _put(self, entry: CacheEntry, old: CacheEntry | None) -> None:
-        key = entry.key
-        self._entries[key] = entry
-        self.size_bytes += len(entry.raw) - (0 if old is None else len(old.raw))
-        for field, getter in self._indexed.items():
-            values = self._by_field[field]
-            value = getter(entry.obj)
-            if old is not None and (before := getter(old.obj)) != value:
-                _drop(values, before, key)
-            values.setdefault(value, {})[key] = entry
-
-    def _remove(self, key: str, old: CacheEntry | None) -> None:
-        assert old is not None
-        del self._entries[key]
-        self.size_bytes -= len(old.raw)
-        for field, getter in self._indexed.items():
-            _drop(self._by_field[field], getter(old.obj), key)
 
     def _watchers_of(self, change: ObjectChange) -> list[CacheWatcher]:
         if not self._watchers:
@@ -262,11 +252,3 @@ class ResourceCache:
         if namespace:
             return INDEX_BY_NAMESPACE, namespace
         return INDEX_ALL, ""
-
-
-def _drop(groups: dict[str, dict[str, CacheEntry]], value: str, key: str) -> None:
-    group = groups.get(value)
-    if group is not None:
-        group.pop(key, None)
-        if not group:
-            del groups[value]

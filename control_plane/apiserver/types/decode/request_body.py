@@ -45,6 +45,8 @@ class DecodedBody:
     duplicates: list[str] = field(default_factory=list)
     """Messages such as `duplicate field "spec.paused"`, or for YAML `line 7: key "paused" already set in map`."""
     is_yaml: bool = False
+    encoded: bytes = b""
+    """The JSON of `obj` as orjson writes it, or empty if decoding did not need that."""
 
     def strict_decoding_errors(self, unknown: list[str], is_strict: bool) -> list[str]:
         """Return the field validation messages for this request body: its duplicate fields and the unknown fields in
@@ -159,8 +161,9 @@ def _decode_apply(body: bytes, expected_kind: str, find_duplicates: bool) -> Dec
         obj = None
     if isinstance(obj, dict):
         _check_depth(obj, body, expected_kind)
-        if not (find_duplicates and find_duplicate_fields(body, obj)):
-            return DecodedBody(obj, is_yaml=True)
+        encoded = orjson.dumps(obj)
+        if not (find_duplicates and find_duplicate_fields(body, obj, encoded)):
+            return DecodedBody(obj, is_yaml=True, encoded=encoded)
     try:
         obj, duplicates, _ = yaml_io.load_first(body)
     except yaml_io.YamlError as error:
@@ -232,13 +235,14 @@ def preview_body(body: bytes) -> str:
     return text + (" ..." if len(body) > MAX_PREVIEW_BYTES else "")
 
 
-def find_duplicate_fields(body: bytes, obj: JsonObject) -> list[str]:
+def find_duplicate_fields(body: bytes, obj: JsonObject, encoded: bytes = b"") -> list[str]:
     """Return `duplicate field "PATH"` for each repeated field in a JSON body that was decoded to `obj`.
 
     A dropped duplicate takes its colon with it. So if the body and the re-encoded object have equally many colons,
-    and none is written as an escape, there are no duplicates.
+    and none is written as an escape, there are no duplicates. A caller that has re-encoded it passes `encoded`.
     """
-    if orjson.dumps(obj).count(b":") == body.count(b":") and b"\\u003a" not in body and b"\\u003A" not in body:
+    colons = (encoded or orjson.dumps(obj)).count(b":")
+    if colons == body.count(b":") and b"\\u003a" not in body and b"\\u003A" not in body:
         return []
     found: list[str] = []
     try:

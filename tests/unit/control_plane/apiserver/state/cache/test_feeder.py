@@ -7,7 +7,9 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.state.cache import feeder as feeders
+from argosy.control_plane.apiserver.state.cache import own_writes
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
@@ -16,8 +18,10 @@ from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.pb import etcd_pb2 as pb
 from argosy.simulation.core import virtual
+from argosy.tasks.slices import SLICE_ITEMS
 from argosy.wire.rpc import Call, Methods
 from tests.scene import scene, virtual_time
+from tests.turns import WorkPerTurn
 from tests.unit.control_plane.apiserver.state.feeding_cases import PREFIX, FeederHarness, config_map_bytes, run_feeder
 from tests.unit.etcd.sim_cluster import NAMES, Cluster
 
@@ -66,7 +70,7 @@ async def test_buffer_overflow_while_filling_a_cache_loses_no_changes(*, monkeyp
 @scene(virtual_time)
 async def test_own_writes_are_retained_only_until_the_watch_delivers_them(*, monkeypatch: pytest.MonkeyPatch) -> None:
     """Most arrive by watch before the write returns. Keeping large ones forever would exhaust memory."""
-    monkeypatch.setattr(feeders, "MAX_RECENT_WRITE_BYTES", 10_000)
+    monkeypatch.setattr(own_writes, "MAX_FINISHED_BYTES", 10_000)
     world = FeederHarness()
     await world.serve()
     async with run_feeder(world.feeder):
@@ -74,11 +78,11 @@ async def test_own_writes_are_retained_only_until_the_watch_delivers_them(*, mon
         await world.wait_for_names("a")
         (entry,) = world.cache.select()
         world.feeder.remember_write(f"{PREFIX}default/a", entry)
-        assert not world.feeder._recent_writes
+        assert not world.feeder.own_writes._finished
         for revision in range(100, 150):
             late = CacheEntry.from_etcd_value("default/b", config_map_bytes("b", 1000), revision)
             world.feeder.remember_write(f"{PREFIX}default/b", late)
-        held = [entry.revision for entry in world.feeder._recent_writes.values()]
+        held = [entry.revision for entry in world.feeder.own_writes._finished.values()]
         assert held == list(range(150 - len(held), 150)) and 1 < len(held) < 10
 
 
@@ -148,3 +152,34 @@ async def test_events_go_on_when_the_watched_member_is_cut_off_from_the_others(*
             while len(cache) < 2:
                 await asyncio.sleep(0.01)
     await cluster.close()
+
+
+@scene(virtual_time)
+async def test_the_caches_are_loaded_and_indexed_in_slices() -> None:
+    world, work = FeederHarness(), WorkPerTurn()
+    await world.serve()
+    for number in range(3 * SLICE_ITEMS):
+        world.put(f"cm-{number}")
+    cache = ResourceCache(PREFIX, {"kind": work.counted(lambda obj: obj["kind"])})
+    world.feeder.add_cache(cache)
+    async with run_feeder(world.feeder):
+        assert len(cache.select(field="kind", value="ConfigMap")) == work.total == 3 * SLICE_ITEMS
+    assert work.most <= SLICE_ITEMS
+
+
+@scene(virtual_time)
+async def test_only_the_values_of_other_writers_are_completed(*, monkeypatch: pytest.MonkeyPatch) -> None:
+    world, completed = FeederHarness(), []
+    await world.serve()
+    monkeypatch.setattr(empty_values, "complete", lambda obj: completed.append(obj["metadata"]["name"]))
+
+    async def write(_value: bytes) -> int:
+        world.put("own")
+        world.put("own", size=1)
+        world.put("foreign")
+        await world.wait_for_names("foreign", "own")
+        return 0
+
+    async with run_feeder(world.feeder):
+        await world.feeder.own_writes.run(f"{PREFIX}default/own", write, config_map_bytes("own"))
+    assert completed == ["own", "foreign"]

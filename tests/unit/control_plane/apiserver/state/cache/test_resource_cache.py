@@ -3,6 +3,9 @@
 import random
 from itertools import islice
 
+import pytest
+
+from argosy.control_plane.apiserver.state.cache import label_views
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.label_views import MAX_CACHED_SELECTORS
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
@@ -45,6 +48,9 @@ def test_lists_are_in_order_after_any_changes() -> None:
         for labels in queries.values():
             chosen = [item for item in inside if labels.matches(item.obj["metadata"].get("labels", {}))]
             assert list(cache.select_by_labels(labels).iter_entries(space)) == chosen
+        new = selectors.parse(f"colour in (green,c{revision})")
+        green = [item for item in ordered if item.obj["metadata"].get("labels") == {"colour": "green"}]
+        assert list(cache.select_by_labels(new).iter_entries()) == green
 
 
 def test_evicted_selector_view_is_rebuilt_correctly() -> None:
@@ -58,3 +64,21 @@ def test_evicted_selector_view_is_rebuilt_correctly() -> None:
     assert [item.key for item in cache.select_by_labels(red).iter_entries()] == ["a/1", "a/3"]
     cache.reset([entry("a/4", 3, "red")], 3)
     assert [item.key for item in cache.select_by_labels(red).iter_entries()] == ["a/4"]
+
+
+def test_a_new_value_of_a_label_tests_only_the_objects_that_have_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    cache = ResourceCache("/registry/things/")
+    cache.reset([entry(f"a/{number}", 1, f"c{number % 50}") for number in range(100)], 1)
+    cache.select_by_labels(selectors.parse("colour=c0"))
+    read = []
+    monkeypatch.setattr(label_views, "_labels", lambda each: read.append(each.key) or each.obj["metadata"]["labels"])
+    assert cache.select_by_labels(selectors.parse("colour=c7,!shade")).count() == 2
+    assert sorted(read) == ["a/57", "a/7"]
+
+
+def test_the_view_that_admission_holds_stays_live_after_a_reload() -> None:
+    cache = ResourceCache("/registry/things/")
+    view = cache.entries()
+    cache.reset([entry("a/1", 1, "red")], 1)
+    cache.apply_change("a/2", entry("a/2", 2, "red"), 2)
+    assert [item.key for item in view] == ["a/1", "a/2"]

@@ -20,6 +20,7 @@ from argosy.control_plane.apiserver.types.protobuf import (
     encode_list_parts,
     encode_raw,
     encode_watch_event,
+    scalars,
     wrap_list_item,
 )
 from argosy.control_plane.apiserver.types.protobuf.encoder import MAX_CACHED_PLANS
@@ -203,3 +204,16 @@ def test_crd_schemas_round_trip_through_protobuf(data: st.DataObject) -> None:
         "spec": {"group": "b.c", "versions": [version]},
     }
     assert decode_envelope(encode(crd)) == crd
+
+
+def test_the_pods_of_a_workload_share_the_encoding_of_their_template(monkeypatch: pytest.MonkeyPatch) -> None:
+    def pod(name: str, cpu: str) -> dict[str, Any]:
+        containers = [{"name": name, "resources": {"requests": {"cpu": cpu}}}]
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {"containers": containers}}
+
+    quantities, wrap = [], scalars.length_delimited
+    monkeypatch.setattr(scalars, "length_delimited", lambda at, data: quantities.append(data) or wrap(at, data))
+    for name, cpu in (("a", "7001m"), ("b", "7001m"), ("c", "7002m")):
+        (container,) = decode_envelope(encode(pod(name, cpu)))["spec"]["containers"]
+        assert (container["name"], container["resources"]) == (name, {"requests": {"cpu": cpu}})
+    assert [data for data in quantities if data.endswith(b"m")] == [b"7001m", b"7002m"]
