@@ -31,7 +31,7 @@ def run(main: Coroutine[Any, Any, T]) -> T:
     async def watched() -> T:
         loop = asyncio.get_running_loop()
         pacer = GcPacer(loop, RealClock())
-        monitor = stalls.StallMonitor(loop, base, stall_threshold_s(os.environ), on_heartbeat=pacer.tick)
+        monitor = stalls.StallMonitor(loop, base, stall_threshold_s(os.environ), on_work=pacer.tick)
         with pacer.pacing(), monitor.watching():
             return await main
 

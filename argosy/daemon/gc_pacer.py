@@ -19,11 +19,11 @@ from typing import Final
 
 from argosy.host import RealClock
 
-SLICE_ALLOCATIONS: Final = 50_000
+SLICE_ALLOCATIONS: Final = 30_000
 """A collection is due once there are this many more objects than after the last one."""
-SLICE_CPU_S: Final = 1.0
+SLICE_CPU_S: Final = 0.4
 """It is also due after this much CPU time, because Python does not count new objects that replace old ones."""
-FREEZE_AFTER_S: Final = 0.01
+FREEZE_AFTER_S: Final = 0.005
 """The survivors of a collection that took this much CPU time are frozen."""
 THAW_INTERVAL_S: Final = 1800.0
 THAW_GROWTH: Final = 1.5
@@ -57,7 +57,7 @@ class GcPacer:
             gc.callbacks.remove(self._count_allocations)
 
     def tick(self) -> None:
-        """Collect if the process has worked enough since the last time. Call this about once a second."""
+        """Collect if the process has worked enough since the last time. Call this often while it is busy."""
         if self._clock.thread_cpu_s() - self._collected_cpu_s >= SLICE_CPU_S:
             self._collect()
 

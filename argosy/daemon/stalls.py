@@ -88,14 +88,17 @@ class StallMonitor:
         base: FrameType,
         threshold_s: float = DEFAULT_THRESHOLD_S,
         counts: StallCounts = COUNTS,
-        on_heartbeat: Callable[[], None] = lambda: None,
+        on_work: Callable[[], None] = lambda: None,
     ) -> None:
-        """Set up the monitor. `base` is the frame of the function that runs the loop."""
+        """Set up the monitor. `base` is the frame of the function that runs the loop.
+
+        `on_work` is called between callbacks whenever the process has used a little more CPU time.
+        """
         self._loop = loop
         self._base = base
         self._threshold_s = threshold_s
         self._counts = counts
-        self._on_heartbeat = on_heartbeat
+        self._on_work = on_work
         self._clock = RealClock()
         self._thread = threading.get_ident()
         self._sampled: list[_Callback] = []
@@ -156,7 +159,8 @@ class StallMonitor:
             callback.cpu_s += used_s
             callback.gc_s += min(self._unsampled_gc_s + self._running_gc_s(), used_s)
             self._unsampled_gc_s = 0.0
-            callback.activity = activity.get()
+            if callback.task:  # Other callbacks inherit the context of whatever scheduled them.
+                callback.activity = activity.get()
             if place in callback.places or len(callback.places) < MAX_PLACES:
                 callback.places[place] = callback.places.get(place, 0.0) + used_s
         finally:
@@ -204,6 +208,7 @@ class StallMonitor:
             self._unlogged += 1
             if self._longest_unlogged is None or callback.cpu_s > self._longest_unlogged.cpu_s:
                 self._longest_unlogged = callback
+        self._on_work()
 
     def _schedule_heartbeat(self) -> None:
         self._beat_s, self._beat_cpu_s = self._clock.monotonic(), self._clock.thread_cpu_s()
@@ -227,7 +232,6 @@ class StallMonitor:
             _log_stall(self._longest_unlogged, shorter_omitted=self._unlogged - 1)
             self._longest_unlogged, self._unlogged = None, 0
         self._schedule_heartbeat()
-        self._on_heartbeat()
 
 
 def _describe(frames: list[FrameType]) -> str:
