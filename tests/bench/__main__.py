@@ -16,6 +16,7 @@
     recording  the CPU time that recording adds to a cluster
     scheduler  pods created and bound per second, compared with kube-scheduler from PEERS
     crowd      time until 2,000 pods on 500 hollow nodes are ready
+    stalls     the longest callbacks with 800 CRDs, 10,000 pods and 500 hollow nodes; STALLS_SCALE=0.1 is a tenth
     churn      the API server's memory over 15 minutes of steady churn; CHURN_MINUTES changes the length
     ingress    requests per second through the ingress, compared with a plain nginx in front of the same pods
     proxy      syncing the rules of 1,000 Services
@@ -48,7 +49,7 @@ from tests.termination import interrupt_on_termination
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
-    *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
+    *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd", "stalls"),
     *("churn", "ingress", "proxy", "shaping", "chain", "page", "client", "explore", "reconcile", "simulate"),
     "verdict",
 )
