@@ -50,7 +50,7 @@ from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.tasks import background
-from argosy.tasks.slices import map_in_slices
+from argosy.tasks.slices import SLICE_ITEMS, map_in_slices
 from argosy.wire.rpc import RpcError
 
 INITIAL_RETRY_DELAY_S: Final = 0.1
@@ -499,6 +499,8 @@ class CacheFeeder:
                     await self._store.fetch_decryption_keys(event.kv for event in response.events)
                     self._handle_response(response)
                     keepalive.end_response()
+                    if len(response.events) >= SLICE_ITEMS // 2:  # A backlog's responses arrive without a wait.
+                        await asyncio.sleep(0)
         finally:
             keepalive.stop()
             self._requests = None
