@@ -4,8 +4,8 @@ A full collection visits every object, which takes half a second with 10,000 pod
 JSON has no cycles. So the pacer collects after each slice of new objects, and freezes the survivors once they are
 slow to visit. Later collections skip frozen objects, and reference counting still frees them.
 
-A frozen object that becomes garbage within a cycle is not freed. To bound that, everything is collected again if the
-process has grown by half, at most every half hour.
+A frozen object that becomes garbage within a cycle is not freed. That is rare, and collecting everything is a long
+stall. So it happens only if the process has doubled its size since its first half hour, or since the last time.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ SLICE_CPU_S: Final = 0.4
 FREEZE_AFTER_S: Final = 0.005
 """The survivors of a collection that took this much CPU time are frozen."""
 THAW_INTERVAL_S: Final = 1800.0
-THAW_GROWTH: Final = 1.5
+THAW_GROWTH: Final = 2
 
 
 def peak_memory() -> int:
@@ -43,9 +43,9 @@ class GcPacer:
         self._allocations = 0
         self._is_due = False
         self._collected_cpu_s = clock.thread_cpu_s()
-        self._thawed_s = clock.monotonic()
-        self._thawed_peak = 0
-        """The peak memory at the last thaw or the first freeze. It is 0 while the pacer has frozen nothing."""
+        self._measured_s = clock.monotonic()
+        self._usual_peak = 0
+        """The peak memory after the first THAW_INTERVAL_S, or at the last thaw. It is 0 before that."""
 
     @contextlib.contextmanager
     def pacing(self) -> Iterator[None]:
@@ -72,13 +72,13 @@ class GcPacer:
     def _collect(self) -> None:
         self._is_due = True
         now_s = self._clock.monotonic()
-        if now_s - self._thawed_s >= THAW_INTERVAL_S and 0 < THAW_GROWTH * self._thawed_peak <= peak_memory():
-            self._thawed_s, self._thawed_peak = now_s, peak_memory()
-            gc.unfreeze()
+        if now_s - self._measured_s >= THAW_INTERVAL_S and peak_memory() >= THAW_GROWTH * self._usual_peak:
+            if self._usual_peak:
+                gc.unfreeze()
+            self._measured_s, self._usual_peak = now_s, peak_memory()
         begun_s = self._clock.thread_cpu_s()
         gc.collect()
         self._collected_cpu_s = self._clock.thread_cpu_s()
         if self._collected_cpu_s - begun_s >= FREEZE_AFTER_S:
             gc.freeze()
-            self._thawed_peak = self._thawed_peak or peak_memory()
         self._allocations, self._is_due = 0, False

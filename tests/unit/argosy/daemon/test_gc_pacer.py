@@ -79,7 +79,8 @@ async def frozen_garbage_is_freed_once_the_process_has_grown() -> None:
     pacer, clock = start_pacer()
     cache = [[] for _ in range(100_000)], [Cycle()]
     garbage = weakref.ref(cache[1][0])
-    for peak, waited_s, is_freed in ((100, 0, False), (149, 1, False), (150, 0.5, False), (150, 1, True)):
+    steps = ((10, 0, False), (100, 1, False), (200, 1.5, False), (199, 2, False), (200, 2, True))
+    for peak, waited_s, is_freed in steps:
         gc_pacer.peak_memory = lambda peak=peak: peak
         clock.now_s = waited_s * gc_pacer.THAW_INTERVAL_S
         clock.cpu_s += gc_pacer.SLICE_CPU_S + 0.1
