@@ -237,12 +237,13 @@ def _replace_rules(cluster: LocalCluster, faults: list[Fault], moving: Collectio
     peer_macs = {peer: mac for fault in faults for peer, mac in fault.settings.get("peer_macs", {}).items()}
     is_shared = bool(cluster.config.network) and LAN_SIDE_DEVICE in here
     members += [SHARED_PORT_MEMBER, *peer_macs] if is_shared else []
+    topology = build_topology(cluster.layout, cluster.config)
     link_faults = replace(
         compute_link_faults(faults, members),
         peer_macs=peer_macs,
         relayed_veths={member: veth_name(member) for member in relayed if member not in moving},
         second_ports={member: veth_name(member) for member in relayed if member in moving},
-        addresses={each.name: each.ip for each in build_topology(cluster.layout, cluster.config).network_members},
+        addresses={each.name: each.primary_ip for each in topology.network_members},
     )
     ports = {member: _port(member, is_relayed=member in relayed) for member in present}
     ports |= {SHARED_PORT_MEMBER: LAN_SIDE_DEVICE} if is_shared else {}

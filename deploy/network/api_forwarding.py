@@ -11,6 +11,7 @@ from argosy.base.ip_families import IPV6, ip_family
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.cluster import LOOPBACK
 from argosy.deploy.spec.layout import API_PORT, address_in_family
+from argosy.deploy.spec.topology import NetworkMember
 
 _RULES: Final = """
 table {ip} argosy-api {{
@@ -31,14 +32,14 @@ table {ip} argosy-api {{
 """Without masquerading, the API server would reply to a client on the LAN directly, from the wrong address."""
 
 
-def install_rules(namespace: str, node_ip: str, server_ip: str) -> None:
-    """Forward the API port of the node with this IPv4 address to the API server, in the latter's IP family.
+def install_rules(namespace: str, member: NetworkMember) -> None:
+    """Forward the API port of a node to its API server, in the latter's IP family.
 
     `namespace` is the path of the node's network namespace. Raises CommandError.
     """
-    family = ip_family(server_ip)
-    node = address_in_family(node_ip, family)
+    family = ip_family(member.api_server_ip)
+    node = address_in_family(member.ip, IPV6) if family == IPV6 else member.primary_ip
     # The kernel can route IPv4's loopback address to another host, but not IPv6's.
     ip, local = ("ip6", node) if family == IPV6 else ("ip", f"{node}, {LOOPBACK}")
-    rules = _RULES.format(ip=ip, node=node, local=local, server=server_ip, port=API_PORT)
+    rules = _RULES.format(ip=ip, node=node, local=local, server=member.api_server_ip, port=API_PORT)
     netns.run_command(["nsenter", f"--net={namespace}", "--", "nft", "-f", "-"], stdin=rules)

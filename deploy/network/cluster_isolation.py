@@ -48,7 +48,9 @@ class ClusterIsolation:
 
     def sync_routes(self) -> None:
         """Update the unreachable routes if the other clusters have changed. Raises CommandError."""
-        found = set(lan_cidrs.other_cluster_cidrs(self._layout.name).values()) - {self._lan}
+        others = lan_cidrs.list_other_clusters(self._layout.name)
+        lans = {other.lan for other in others} - {self._lan}
+        found = lans | {other.network_block for other in others if other.network_block}
         if found == self._blocked_cidrs:
             return
         own = self._layout.netns_name("lan")
@@ -56,6 +58,6 @@ class ClusterIsolation:
             netns.run_command(
                 ["ip", "-n", own, family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)]
             )
-        refused = sorted([*found, *(map(lan_ipv6_cidr, found) if self._ipv6 else ())])
+        refused = sorted([*found, *(map(lan_ipv6_cidr, lans) if self._ipv6 else ())])
         netns.run_ip_batch([f"route add unreachable {lan} proto {ROUTE_PROTOCOL}" for lan in refused], own)
         self._blocked_cidrs = found

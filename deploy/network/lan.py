@@ -282,6 +282,10 @@ class Lan:
                 f"link add {BRIDGE_NAME} address {mac} type bridge",
                 *(f"addr add {address} dev {BRIDGE_NAME}" for address in self._on_link(self._gateway)),
                 f"link set {BRIDGE_NAME} up",
+                *(
+                    f"route add {cidr} dev {BRIDGE_NAME}"
+                    for cidr in (self._shared.own_blocks if self._shared else ())
+                ),
                 *(f"route add unreachable {cidr}" for cidr in refused),
             ],
             lan,
@@ -308,6 +312,14 @@ class Lan:
         """
         six = [f"{address_in_family(address, IPV6)}/{IPV6_LINK_PREFIX_BITS}"] if self._has_ipv6 else []
         return [f"{address}/{LAN_PREFIX_BITS}", *six]
+
+    def _render_link(self, member: NetworkMember) -> list[str]:
+        """Return the `ip -batch` lines that bring up a member's link with its addresses."""
+        addresses, routes = self._on_link(member.ip), list[str]()
+        if self._shared is not None:
+            addresses, routes = self._shared.plan_member(member, addresses)
+        lines = [f"addr add {address} dev eth0" for address in addresses]
+        return [*lines, "link set eth0 up", *(f"route add {route} dev eth0" for route in routes)]
 
     def _connect_machine(self) -> None:
         """Connect the host to the cluster's private LAN with a veth, unless it is already connected.
@@ -354,8 +366,7 @@ class Lan:
             netns.run_ip_batch(
                 [
                     f"link set lo up alias {self._alias}",
-                    *(f"addr add {address} dev eth0" for address in self._on_link(member.ip)),
-                    "link set eth0 up",
+                    *self._render_link(member),
                     f"route add default via {self._gateway}",
                     *([f"route add default via {address_in_family(self._gateway, IPV6)}"] if self._has_ipv6 else []),
                 ],
@@ -364,7 +375,7 @@ class Lan:
             if self._is_segmented:
                 segments.route_via_gateway(layout.netns_name(member.name), member.ip, self._lan, ipv6=self._has_ipv6)
             if member.api_server_ip:
-                api_forwarding.install_rules(path, member.ip, member.api_server_ip)
+                api_forwarding.install_rules(path, member)
             if member.is_node and self._pod_bridges:
                 pod_bridge.ensure_pod_bridge(path, self._pods)
             if self._shared is not None:

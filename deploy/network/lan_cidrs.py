@@ -54,8 +54,9 @@ def choose_lan_cidr(config: ClusterConfig) -> str:
     named = _addresses_in(config)
     if LAN_CIDR in usable and any(address in ipaddress.ip_network(LAN_CIDR) for address in named):
         return LAN_CIDR
-    others = map(ipaddress.ip_network, other_cluster_cidrs(config.name).values())
-    taken = [*list_routed_networks(ipv6), *others, *map(ipaddress.ip_network, named)]
+    others = list_other_clusters(config.name)
+    cidrs = [*(other.lan for other in others), *filter(None, (each.network_subnet for each in (config, *others)))]
+    taken = [*list_routed_networks(ipv6), *map(ipaddress.ip_network, cidrs), *map(ipaddress.ip_network, named)]
     for peer in list_peers(config):
         taken += map(ipaddress.ip_network, (*peer.pod_cidrs, *peer.service_cidrs))
     for candidate in usable:
@@ -98,25 +99,20 @@ def list_routed_networks(ipv6: bool) -> dict[IpNetwork, str]:
     return found
 
 
-def other_cluster_cidrs(name: str) -> dict[str, str]:
-    """Return the LAN CIDRs of the other clusters on this machine, running or not, by name."""
-    return {other: found.lan for other, found in _load_others(name).items()}
-
-
 def list_peers(config: ClusterConfig) -> list[ClusterConfig]:
     """Return the other clusters on this cluster's shared network, running or not."""
-    others = _load_others(config.name).values() if config.network else ()
+    others = list_other_clusters(config.name) if config.network else ()
     return [other for other in others if other.network == config.network]
 
 
-def _load_others(name: str) -> dict[str, ClusterConfig]:
-    """Return the configuration of each other cluster that has a valid LAN, by name."""
-    result = {}
+def list_other_clusters(name: str) -> list[ClusterConfig]:
+    """Return the configuration of each other cluster on this machine that has a valid LAN, running or not."""
+    result = []
     for other in cluster.list_clusters():
         with contextlib.suppress(ConfigError, ValueError):
             found = cluster.load_config(Layout(other))
             if found is not None and found.is_on_lan and other != name and ipaddress.IPv4Network(found.lan):
-                result[other] = found
+                result.append(found)
     return result
 
 

@@ -15,7 +15,8 @@ from typing import Final, TypeVar
 
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import Layout, address_in_family, node_ip
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.topology import node_addresses
 
 CONNECT_TIMEOUT_S: Final = 5.0
 FALLBACK_DELAY_S: Final = 0.3
@@ -89,11 +90,7 @@ class TargetResolver:
             return []
         nodes = [item for item in config.nodes if item.should_run and name in ("", item.name)]
         # A Service or a host port may use only one of the IP families.
-        return [
-            address_in_family(node_ip(item.number, config.lan, config.segments), family)
-            for item in nodes
-            for family in config.ip_families
-        ]
+        return [address for item in nodes for address in node_addresses(config, item)]
 
     def _current(self) -> ClusterConfig | None:
         """Return the cluster's configuration, reloading it if the file has changed. Raises ConfigError."""

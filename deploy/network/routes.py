@@ -20,7 +20,8 @@ from argosy.base.well_known import REAL_NODES_SELECTOR
 from argosy.deploy.network import machine_firewall
 from argosy.deploy.network.network import ClusterNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.topology import member_cidrs
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.pod_network.firewall.guard import FirewallGuard
@@ -58,9 +59,7 @@ def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
     if meta.spec(pod).get("hostNetwork") or status.get("phase") in ("Succeeded", "Failed"):
         return {}
     node, own = (build_peer(item["ip"] for item in status.get(key) or ()) for key in ("hostIPs", "podIPs"))
-    bounds = build_peer(
-        (), (config.lan, lan_ipv6_cidr(config.lan)) if config.is_on_lan else config.pod_cidrs
-    ).pod_cidrs
+    bounds = build_peer((), member_cidrs(config) if config.is_on_lan else config.pod_cidrs).pod_cidrs
     return {
         str(ipaddress.ip_network(address)): str(gateway)
         for address in own.addresses

@@ -1,11 +1,12 @@
 """Attaches a cluster's LAN to a bridge on the host, which it shares with other clusters and with containers.
 
-The bridge is Docker's, or else one that Argosy creates for the first cluster and deletes after the last. Each cluster
-keeps its own subnet, in which the host gets an address on the bridge. This link replaces that of `machine_link`, and
-has the same names. Devices carry all the state, so that removal needs no configuration:
+The bridge is Docker's, or else one that Argosy creates for the first cluster and deletes after the last. The host
+gets an address in each cluster's LAN on the bridge. This link replaces that of `machine_link`, and has the same
+names. Devices carry all the state, so that removal needs no configuration:
 
 - The MAC address of Argosy's bridge is a hash of its name, which proves who made it.
 - The MAC address of the link's host end contains the host's address, which is removed with the link.
+- A route to a cluster's nodes has that address as its source, so the kernel removes the two together.
 """
 
 from __future__ import annotations
@@ -16,7 +17,12 @@ import ipaddress
 import json
 import os
 import socket
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, Final
+
+import msgspec
 
 from argosy.base.ip_families import IPV6
 from argosy.base.well_known import is_host_root
@@ -33,9 +39,53 @@ from argosy.deploy.spec.layout import (
     lan_ipv6_cidr,
     translate_to_lan,
 )
+from argosy.files import atomic_file
 
 _BRIDGE_PREFIX: Final = "argosy."
 _PORT_MAC_PREFIX: Final = "02:02:"
+_DOCKER_BRIDGE_FILE: Final = "docker-bridge.json"
+
+
+@dataclass(frozen=True)
+class DockerBridge:
+    """The device of a Docker network, and the host's IPv4 address on it with the prefix length."""
+
+    name: str = ""
+    gateway: str = ""
+
+    @property
+    def subnet(self) -> str:
+        return self.gateway and str(ipaddress.IPv4Interface(self.gateway).network)
+
+
+def load_docker_bridge(cluster_name: str) -> DockerBridge:
+    """Return the bridge that a cluster's network was last seen to have in Docker, or an empty one if it is gone."""
+    with contextlib.suppress(OSError, msgspec.DecodeError):
+        written = Path(Layout(cluster_name).state_dir, _DOCKER_BRIDGE_FILE).read_bytes()
+        if (found := msgspec.json.decode(written, type=DockerBridge)).name in list_devices():
+            return found
+    return DockerBridge()
+
+
+def save_docker_bridge(cluster_name: str, bridge: DockerBridge) -> None:
+    """Record Docker's bridge for a cluster's supervisor, which does not talk to Docker. Raises OSError."""
+    if load_docker_bridge(cluster_name) != bridge:
+        with contextlib.suppress(FileNotFoundError):  # The cluster has just been removed.
+            path = f"{Layout(cluster_name).state_dir}/{_DOCKER_BRIDGE_FILE}"
+            atomic_file.write(path, msgspec.json.encode(bridge), 0o644)
+
+
+def list_addresses(device: str) -> list[str]:
+    """Return the host's IPv4 addresses on a device, with their prefix lengths. A missing device has none."""
+    line = ["ip", "-json", "-4", "address", "show", "dev", device]
+    links = json.loads(netns.run_command(line)) if device in list_devices() else []
+    return [f"{each['local']}/{each['prefixlen']}" for link in links for each in link.get("addr_info", ())]
+
+
+def is_settled_on(layout: Layout, bridge: str) -> bool:
+    """Return whether the cluster is attached to this bridge, or else has no link because it is stopped."""
+    link = _show(machine_link.host_device_name(layout))
+    return not link or link.get("master") == bridge
 
 
 def own_bridge_name(network: str) -> str:
@@ -48,9 +98,10 @@ def list_devices() -> dict[str, int]:
     return {name: index for index, name in socket.if_nameindex()}
 
 
-def attach(layout: Layout, lan: str, lan_bridge: str, bridge: str, *, ipv6: bool) -> None:
+def attach(layout: Layout, lan: str, lan_bridge: str, bridge: str, *, ipv6: bool, setup: Sequence[str] = ()) -> None:
     """Connect the LAN's bridge to `bridge` on the host, in place of any other. A missing bridge of ours is created.
 
+    `setup` has further `ip -batch` lines for the host, which run once it has its address in the LAN.
     Raises CidrInUseError if the host uses the LAN's CIDR for something else, or CommandError.
     """
     own, inside = machine_link.host_device_name(layout), layout.netns_name("lan")
@@ -79,10 +130,9 @@ def attach(layout: Layout, lan: str, lan_bridge: str, bridge: str, *, ipv6: bool
             if ipv6:
                 settings = {f"ipv6/conf/{bridge}/{name}": "0" for name in ("accept_ra", "disable_ipv6")}
                 netns.set_sysctls("/proc/thread-self/ns/net", settings)
+            lines = [*_host_addresses("replace", lan, bridge, ipv6=ipv6), *setup]
             # The alias comes last, because it marks the link as complete.
-            netns.run_ip_batch(
-                [*_host_addresses("replace", lan, bridge, ipv6=ipv6), f"link set {own} alias argosy-{layout.name}"]
-            )
+            netns.run_ip_batch([*lines, f"link set {own} alias argosy-{layout.name}"])
         except netns.CommandError:
             _remove_link(layout, has_lan=True)
             raise

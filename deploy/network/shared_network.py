@@ -1,8 +1,8 @@
 """Keeps a cluster connected to the other clusters and the containers on its shared network (`argosy up --network`).
 
-All of them are on one link (`shared_bridge`), but each cluster has its own subnet, so every member of the LAN gets
-on-link routes to the others'. On Docker's bridge it also gets an address in Docker's subnet, because a container with
-several networks would send its replies to any other address through the wrong one.
+All of them are on one link (`shared_bridge`). As in kind, the nodes and load balancers have their addresses in the
+network's subnet (`argosy.deploy.spec.shared_addresses`). What kind has no address for, such as etcd members and
+hollow nodes, stays in the cluster's own LAN, as does IPv6. Every member has on-link routes to all of these.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from typing import Final
 from argosy.base.ip_families import IPV6, ip_family
 from argosy.deploy.linux import netns
 from argosy.deploy.network import lan_cidrs, shared_bridge
+from argosy.deploy.network.shared_bridge import DockerBridge
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import (
     IPV6_LINK_PREFIX_BITS,
-    LAN_PREFIX_BITS,
     MACHINE_IP,
     Layout,
     address_in_family,
@@ -28,18 +28,14 @@ from argosy.deploy.spec.layout import (
     lan_ipv6_cidr,
     translate_to_lan,
 )
-from argosy.deploy.spec.topology import NetworkMember
+from argosy.deploy.spec.topology import NetworkMember, member_cidrs
 
-DOCKER_RANGE_PREFIX_BITS: Final = 18
-"""Docker assigns addresses from the first quarter of its /16. Clusters' follow, and the top is left for MetalLB."""
-_BLOCK_PREFIX_BITS: Final = 22
-"""The size of a cluster's block in Docker's subnet, which mirrors the start of its LAN."""
 _MASQUERADE: Final = """
 table {ip} argosy-shared {{
   chain from-pods {{
     type nat hook postrouting priority srcnat + 10;
     oifname eth0 {ip} saddr {pods} {ip} daddr {machine} masquerade
-    oifname eth0 {ip} saddr {pods} {ip} daddr != {pods} {ip} daddr != {lan} masquerade
+    oifname eth0 {ip} saddr {pods} {ip} daddr != {pods} {ip} daddr != {{ {own} }} masquerade
   }}
 }}
 """
@@ -52,52 +48,82 @@ class LinkPlan:
 
     bridge: str
     subnets: tuple[str, ...]
-    """The other clusters' subnets, except those that this cluster uses for its pods or Services."""
-    docker_subnet: str = ""
-    """Docker's subnet, if the cluster's members take addresses in it."""
+    """The other clusters' and Docker's CIDRs, except those that this cluster uses for its pods or Services."""
+    gateway: str
+    """The address at which nodes reach the host."""
 
 
 def plan_link(config: ClusterConfig) -> LinkPlan:
     """Return the bridge and subnets of a cluster's shared network. Docker's bridge is used as long as it exists."""
-    peers, devices = lan_cidrs.list_peers(config), shared_bridge.list_devices()
-    everyone = sorted((config, *peers), key=lambda each: each.name)
-    docker = next((each for each in everyone if each.docker_bridge in devices), None)
+    peers, docker = lan_cidrs.list_peers(config), shared_bridge.load_docker_bridge(config.name)
     subnets = [peer.lan for peer in peers if peer.lan != config.lan]
     if IPV6 in config.ip_families:
         subnets += [lan_ipv6_cidr(lan).replace("/48", f"/{IPV6_LINK_PREFIX_BITS}") for lan in subnets]
+    # The network has several subnets if Docker's was made with another than the clusters had.
+    subnets += [peer.network_block for peer in peers if peer.network_block]
+    is_at_home = bool(config.network_block) and docker.subnet in ("", config.network_subnet)
+    subnets += [docker.subnet] if docker.subnet and not is_at_home else []
     own = (*config.pod_cidrs, *config.service_cidrs)
-    usable = tuple(subnet for subnet in subnets if not find_overlap(subnet, own))
-    if docker is None:
-        return LinkPlan(shared_bridge.own_bridge_name(config.network), usable)
-    has_room = docker_block(config.lan, docker.docker_subnet) and not find_overlap(docker.docker_subnet, own)
-    return LinkPlan(docker.docker_bridge, usable, docker.docker_subnet if has_room else "")
-
-
-def docker_block(lan: str, docker_subnet: str) -> ipaddress.IPv4Network | None:
-    """Return the addresses that the cluster with this LAN takes in Docker's subnet, or None if that is too small."""
-    subnet = ipaddress.IPv4Network(docker_subnet or "0.0.0.0/32")
-    if subnet.prefixlen > LAN_PREFIX_BITS or lan not in lan_cidrs.CANDIDATE_CIDRS:
-        return None
-    offset = (1 << 32 - DOCKER_RANGE_PREFIX_BITS) + (lan_cidrs.CANDIDATE_CIDRS.index(lan) << 32 - _BLOCK_PREFIX_BITS)
-    return ipaddress.IPv4Network((subnet.network_address + offset, _BLOCK_PREFIX_BITS))
+    gateway = docker.gateway or config.network_gateway if is_at_home else translate_to_lan(config.lan, MACHINE_IP)
+    return LinkPlan(
+        docker.name or shared_bridge.own_bridge_name(config.network),
+        tuple(subnet for subnet in subnets if not find_overlap(subnet, own)),
+        gateway.partition("/")[0],
+    )
 
 
 def describe_limits(config: ClusterConfig) -> list[str]:
-    """Return a note for each part of the shared network that the cluster cannot reach because of its subnets."""
+    """Return a note for each part of the shared network that does not work because of its subnets."""
+    if not config.network:
+        return []
     notes = [
         f"the subnet {subnet} of cluster {one.name!r} overlaps the nodes of cluster {other.name!r}, so the two "
         "cannot reach each other; choose another subnet"
         for peer in lan_cidrs.list_peers(config)
         for one, other in ((config, peer), (peer, config))
-        for lan in (other.lan, lan_ipv6_cidr(other.lan))[: 1 + (IPV6 in other.ip_families)]
-        if (subnet := find_overlap(lan, (*one.pod_cidrs, *one.service_cidrs)))
+        for cidr in (other.network_block, *(each for each in member_cidrs(other) if each != other.network_subnet))
+        if cidr and (subnet := find_overlap(cidr, (*one.pod_cidrs, *one.service_cidrs)))
     ]
-    if config.docker_bridge and (plan := plan_link(config)).bridge == config.docker_bridge and not plan.docker_subnet:
+    docker = shared_bridge.load_docker_bridge(config.name)
+    subnet = docker.subnet or config.network_subnet
+    if own := subnet and find_overlap(subnet, (*config.pod_cidrs, *config.service_cidrs)):
         notes.append(
-            f"containers on the network {config.network} cannot connect to the nodes, because its subnet "
-            f"{config.docker_subnet} is smaller than a /16 or overlaps the pod or Service subnet"
+            f"the subnet {own} overlaps {subnet} of the network {config.network}, so the cluster and that network's "
+            "containers cannot reach each other; choose another subnet"
         )
+    elif not config.network_block:
+        notes.append(
+            f"the network {config.network} has no room for the nodes in {subnet or 'a free subnet'}, so they are in "
+            f"{config.lan}; create a Docker network of that name with a free /16 before the cluster"
+        )
+    elif subnet != config.network_subnet:
+        notes.append(
+            f"Docker's network {config.network} has the subnet {subnet}, but the nodes keep their addresses in "
+            f"{config.network_block}; create the cluster again to move them"
+        )
+    if conflict := _find_conflict(config, docker):
+        notes.append(f"{conflict}; remove that route or network and restart the cluster, or create it again")
     return notes
+
+
+def _find_conflict(config: ClusterConfig, docker: DockerBridge) -> str:
+    """Return what else on the host uses the addresses of the cluster's nodes, if anything does."""
+    if not config.network_block:
+        return ""
+    bridges = (docker.name, shared_bridge.own_bridge_name(config.network))
+    wanted = ipaddress.IPv4Network(config.network_block if docker.name else config.network_subnet)
+    for network, device in lan_cidrs.list_routed_networks(ipv6=False).items():
+        # On Docker's bridge the cluster claims nothing new, so only a route that wins over Docker's matters.
+        is_hidden = docker.subnet == config.network_subnet and network.prefixlen < _prefix_bits(config)
+        if device not in bridges and network.overlaps(wanted) and not is_hidden:
+            return (
+                f"this machine cannot reach the nodes in {wanted}, because it has a route for {network} via {device}"
+            )
+    return ""
+
+
+def _prefix_bits(config: ClusterConfig) -> int:
+    return ipaddress.IPv4Network(config.network_subnet).prefixlen
 
 
 class SharedNetwork:
@@ -111,13 +137,45 @@ class SharedNetwork:
         self._applied: dict[str, tuple[int, LinkPlan]] = {}
         """The inode of each member's namespace, and the plan that it has."""
 
+    @property
+    def own_blocks(self) -> tuple[str, ...]:
+        """The cluster's block of the network's subnet, if it has one."""
+        return (self._config.network_block,) if self._config.network_block else ()
+
     def attach(self, lan_bridge: str) -> None:
         """Connect the LAN to the network's present bridge. Raises CidrInUseError, CommandError or OSError."""
-        config, bridge = self._config, plan_link(self._config).bridge
+        config, docker = self._config, shared_bridge.load_docker_bridge(self._config.name)
+        bridge = docker.name or shared_bridge.own_bridge_name(config.network)
         inode = os.stat(self._layout.netns_path("lan")).st_ino
-        if self._attached != (bridge, shared_bridge.list_devices().get(bridge), inode):
-            shared_bridge.attach(self._layout, config.lan, lan_bridge, bridge, ipv6=IPV6 in config.ip_families)
-            self._attached = (bridge, shared_bridge.list_devices().get(bridge), inode)
+        if self._attached == (bridge, shared_bridge.list_devices().get(bridge), inode):
+            return
+        if not config.network_block or docker.subnet == config.network_subnet or _find_conflict(config, docker):
+            setup = []
+        elif docker.name:
+            setup = [
+                f"route replace {config.network_block} dev {bridge} src {translate_to_lan(config.lan, MACHINE_IP)}"
+            ]
+        else:
+            setup = [f"addr replace {config.network_gateway} dev {bridge}"]
+        shared_bridge.attach(
+            self._layout, config.lan, lan_bridge, bridge, ipv6=IPV6 in config.ip_families, setup=setup
+        )
+        for name in self._applied:  # The host has another MAC address on this bridge.
+            netns.run_ip_batch(["neigh flush dev eth0"], self._layout.netns_name(name), force=True)
+        self._attached = (bridge, shared_bridge.list_devices().get(bridge), inode)
+
+    def plan_member(self, member: NetworkMember, addresses: list[str]) -> tuple[list[str], list[str]]:
+        """Return a member's addresses and on-link routes, given those that it would have on a private LAN.
+
+        A control plane has a second address, because a container with several networks would send its replies to the
+        first through the wrong one.
+        """
+        if not member.shared_ip:
+            return addresses, list(self.own_blocks)
+        shared = f"{member.shared_ip}/{_prefix_bits(self._config)}"
+        if member.is_node:
+            return [shared, *addresses[1:]], [self._config.lan]
+        return [*addresses, shared], [f"{self._config.network_block} src {member.ip}"]
 
     def sync_members(self, members: Sequence[NetworkMember]) -> None:
         """Give these members their routes and addresses on the shared link. Raises CommandError."""
@@ -126,10 +184,10 @@ class SharedNetwork:
             with contextlib.suppress(FileNotFoundError):  # The member has just been removed.
                 wanted = (os.stat(self._layout.netns_path(member.name)).st_ino, plan)
                 if (before := self._applied.get(member.name)) != wanted:
-                    name, lines = self._layout.netns_name(member.name), self._render(member, plan)
-                    stale = [line for line in self._render(member, before[1]) if line not in lines] if before else []
-                    netns.run_ip_batch([line.format("del") for line in stale], name, force=True)
-                    netns.run_ip_batch([line.format("replace") for line in lines], name)
+                    name = self._layout.netns_name(member.name)
+                    stale = [each for each in before[1].subnets if each not in plan.subnets] if before else []
+                    netns.run_ip_batch([f"route del {each} dev eth0" for each in stale], name, force=True)
+                    netns.run_ip_batch([f"route replace {each} dev eth0" for each in plan.subnets], name)
                     self._applied[member.name] = wanted
 
     def prepare_member(self, member: NetworkMember) -> None:
@@ -141,15 +199,7 @@ class SharedNetwork:
         for pods in self._config.pod_cidrs:
             family, lan = ip_family(pods), self._config.lan
             machine = address_in_family(translate_to_lan(lan, MACHINE_IP), family)
-            ip, lan = ("ip6", lan_ipv6_cidr(lan)) if family == IPV6 else ("ip", lan)
-            rules += _MASQUERADE.format(ip=ip, pods=pods, machine=machine, lan=lan)
+            ip, own = ("ip6", [lan_ipv6_cidr(lan)]) if family == IPV6 else ("ip", [lan, *self.own_blocks])
+            rules += _MASQUERADE.format(ip=ip, pods=pods, machine=machine, own=", ".join(own))
         path = self._layout.netns_path(member.name)
         netns.run_command(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
-
-    def _render(self, member: NetworkMember, plan: LinkPlan) -> list[str]:
-        """Return a member's `ip -batch` lines, with a placeholder for the verb."""
-        lines = [f"route {{}} {subnet} dev eth0" for subnet in plan.subnets]
-        if block := docker_block(self._config.lan, plan.docker_subnet):
-            address = block[int(ipaddress.IPv4Address(member.ip)) % block.num_addresses]
-            lines.append(f"addr {{}} {address}/{plan.docker_subnet.partition('/')[2]} dev eth0")
-        return lines

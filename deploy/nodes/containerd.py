@@ -22,7 +22,8 @@ from argosy.deploy.images.builtin import PAUSE_IMAGE
 from argosy.deploy.linux import cgroups, programs, versions
 from argosy.deploy.nodes import oci_runtime
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
-from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.topology import member_cidrs
 from argosy.objects.merge_patch import apply_merge_patch
 from argosy.wire.loopback import is_loopback
 
@@ -160,8 +161,8 @@ def proxy_environment(config: ClusterConfig) -> dict[str, str]:
     configured = {name: url for name, url in _configured_proxies().items() if not _is_on_loopback(url)}
     if not configured:
         return {}
-    within = ("localhost", "127.0.0.0/8", config.lan, config.cluster_cidr, config.service_cidr, config.cluster_domain)
-    own = (*within, "::1", lan_ipv6_cidr(config.lan)) if IPV6 in config.ip_families else within
+    loopback = ("localhost", "127.0.0.0/8", *(("::1",) if IPV6 in config.ip_families else ()))
+    own = (*loopback, *member_cidrs(config), config.cluster_cidr, config.service_cidr, config.cluster_domain)
     return {**configured, "NO_PROXY": ",".join(filter(None, (_variable("NO_PROXY"), *own)))}
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import ipaddress
 import json
 import os
 import re
@@ -19,7 +20,7 @@ from argosy import versions
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IpFamily, ip_family, join_host_port
 from argosy.base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag, is_host_root
-from argosy.deploy.spec import ownership, restore_marker
+from argosy.deploy.spec import ownership, restore_marker, shared_addresses
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
     CLUSTER_DOMAIN,
@@ -230,10 +231,10 @@ class ClusterConfig:
     """The CIDR of the cluster's private LAN, unique per cluster. Used unless `address` is set."""
     network: str = ""
     """The network that the LAN shares with the host and with other clusters, or empty if it is private."""
-    docker_bridge: str = ""
-    """The bridge of Docker's network of that name, if Docker ran when the cluster was created."""
-    docker_subnet: str = ""
-    """The IPv4 subnet of that bridge."""
+    network_gateway: str = ""
+    """The host's address in that network's subnet, with the prefix length."""
+    network_block: str = ""
+    """The cluster's CIDR in that subnet (`shared_addresses`). If empty, the nodes' addresses are in `lan`."""
     address: str = ""
     """This machine's address if the components use the host's network, or empty for a private LAN."""
     second_address: str = ""
@@ -366,6 +367,11 @@ class ClusterConfig:
         return not self.address
 
     @property
+    def network_subnet(self) -> str:
+        """The IPv4 subnet of the shared network, if there is one."""
+        return self.network_gateway and str(ipaddress.IPv4Interface(self.network_gateway).network)
+
+    @property
     def api_address(self) -> str:
         """HOST:PORT by which other machines reach the API of `argosy server`."""
         return str(self.endpoint or join_host_port(self.address, self.port))
@@ -410,6 +416,11 @@ class ClusterConfig:
         """Return a new node with the lowest free number. Raises ConfigError or ValueError for a taken or bad name."""
         numbers = {node.number for node in self.nodes}
         number = next(candidate for candidate in range(1, 255) if candidate not in numbers)
+        if self.network_block and number > shared_addresses.max_members(self.network_block):
+            raise ConfigError(
+                f"cluster {self.name!r} has no address for another node in its part of the network {self.network}, "
+                f"{self.network_block}; remove a node, or use a network with a larger subnet"
+            )
         name = check_node_name(name or f"node-{number}")
         if any(node.name == name for node in self.nodes):
             raise ConfigError(f"cluster {self.name!r} already has a node {name!r}")
@@ -469,7 +480,7 @@ def encode_config(config: ClusterConfig) -> bytes:
         ("endpoint", None),
         ("store_peers", ()),
         ("upstream_timing", False),
-        *((name, "") for name in ("network", "docker_bridge", "docker_subnet")),
+        *((name, "") for name in ("network", "network_gateway", "network_block")),
     ):
         if written[name] == usual:
             del written[name]  # omitting defaults lets older releases read the file

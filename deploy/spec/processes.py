@@ -21,12 +21,10 @@ from argosy.deploy.spec.layout import (
     EXTERNALGRPC_PORT,
     HOLLOW_LABEL,
     KUBELET_PORT,
-    LOAD_BALANCER_POOL,
     SCHEDULER_PORT,
     UPLINK_CIDRS,
     UPLINK_DEVICE,
     Layout,
-    translate_to_lan,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.topology import (
@@ -38,7 +36,7 @@ from argosy.deploy.spec.topology import (
     EtcdMemberLocation,
     Topology,
     first_hollow_ips,
-    lan_addresses,
+    load_balancer_pools,
     port_socket_name,
     uplink_cidr,
 )
@@ -269,7 +267,7 @@ def _controllers(
     layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlaneLocation, number: int
 ) -> ProcessSpec:
     name, pki = f"controllers-{number}", layout.pki_dir
-    pools = ",".join(lan_addresses(config, translate_to_lan(config.lan, LOAD_BALANCER_POOL)))
+    pools = ",".join(load_balancer_pools(config))
     return ProcessSpec(
         name,
         "controllers",

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy.base.ip_families import IPV4, IPV6, join_host_port
-from argosy.deploy.spec import external_etcd
+from argosy.deploy.spec import external_etcd, shared_addresses
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import (
     API_GRPC_PORT,
@@ -23,6 +23,7 @@ from argosy.deploy.spec.layout import (
     ETCD_PEER_PORT,
     FIRST_HOLLOW_IP,
     HOLLOW_NODE_CIDR,
+    LOAD_BALANCER_POOL,
     UPLINK_CIDRS,
     UPLINK_DNS_IPV6,
     Layout,
@@ -33,6 +34,7 @@ from argosy.deploy.spec.layout import (
     find_overlap,
     gateway_api_cidr,
     ingress_client_ip,
+    lan_ipv6_cidr,
     node_ip,
     routed_address_in_family,
     translate_to_lan,
@@ -69,6 +71,13 @@ class NetworkMember:
     """The source addresses for nginx's connections to pods, if routes must select them."""
     api_server_ip: str = ""
     """For a control-plane node on a LAN, the address of the API server to which it forwards the API's port."""
+    shared_ip: str = ""
+    """Its address in a shared network's subnet. A node has it instead of `ip`, and a control plane has both."""
+
+    @property
+    def primary_ip(self) -> str:
+        """The IPv4 address at which others reach the member."""
+        return self.shared_ip if self.is_node and self.shared_ip else self.ip
 
 
 @dataclass(frozen=True)
@@ -220,9 +229,7 @@ def build_lan_topology(layout: Layout, config: ClusterConfig, host_dns: HostDnsC
     upstream = (_uplink_resolver(config),) if config.uplink else ()
     # Pods with dnsPolicy Default use the node's resolvers, and cannot reach the first without IPv4.
     resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.ip_families else upstream
-    node_ips = {
-        item.name: lan_addresses(config, node_ip(item.number, config.lan, config.segments)) for item in config.nodes
-    }
+    node_ips = {item.name: node_addresses(config, item) for item in config.nodes}
     api_names = [item.name for item in list_api_nodes(config)]
     nodes = {
         item.name: NodeLocation(
@@ -254,7 +261,7 @@ def build_lan_topology(layout: Layout, config: ClusterConfig, host_dns: HostDnsC
 
 def uplink_cidr(config: ClusterConfig) -> str:
     """Return the uplink's IPv4 subnet, which overlaps none of the cluster's own."""
-    own = (config.lan, *config.pod_cidrs, *config.service_cidrs)
+    own = (*member_cidrs(config), *config.pod_cidrs, *config.service_cidrs)
     return next((cidr for cidr in UPLINK_CIDRS if not find_overlap(cidr, own)), UPLINK_CIDRS[0])
 
 
@@ -266,6 +273,33 @@ def _uplink_resolver(config: ClusterConfig) -> str:
 def lan_addresses(config: ClusterConfig, address: str) -> tuple[str, ...]:
     """Convert an IPv4 address or CIDR of the LAN into each of the cluster's IP families."""
     return tuple(address_in_family(address, family) for family in config.ip_families)
+
+
+def member_cidrs(config: ClusterConfig) -> tuple[str, ...]:
+    """Return the CIDRs in which a LAN's members have addresses: its own, and those of a shared network's subnet."""
+    shared = (config.network_subnet,) if config.network_block else ()
+    return (config.lan, *shared, *((lan_ipv6_cidr(config.lan),) if IPV6 in config.ip_families else ()))
+
+
+def node_address(config: ClusterConfig, node: NodeConfig, family: str = IPV4) -> str:
+    """Return the address of a node on a LAN, in one IP family."""
+    if config.network_block and family == IPV4:
+        return shared_addresses.node_address(config.network_block, node.number)
+    return address_in_family(node_ip(node.number, config.lan, config.segments), family)
+
+
+def node_addresses(config: ClusterConfig, node: NodeConfig) -> tuple[str, ...]:
+    """Return the addresses of a node on a LAN, one for each of the cluster's IP families."""
+    return tuple(node_address(config, node, family) for family in config.ip_families)
+
+
+def load_balancer_pools(config: ClusterConfig) -> tuple[str, ...]:
+    """Return the CIDRs for the LoadBalancer Services on a LAN, one for each of the cluster's IP families."""
+    own, block = translate_to_lan(config.lan, LOAD_BALANCER_POOL), config.network_block
+    return tuple(
+        shared_addresses.load_balancer_pool(block) if block and family == IPV4 else address_in_family(own, family)
+        for family in config.ip_families
+    )
 
 
 def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
@@ -286,7 +320,8 @@ def node_network_member(config: ClusterConfig, node: NodeConfig) -> NetworkMembe
     if node.is_control_plane and node in (fronts := list_api_nodes(config)):
         number = fronts.index(node) % config.apiservers + 1
         api_server_ip = lan_addresses(config, control_plane_ip(number, config.lan))[0]
-    return NetworkMember(node.name, address, is_node=True, api_server_ip=api_server_ip)
+    shared_ip = config.network_block and node_address(config, node)
+    return NetworkMember(node.name, address, is_node=True, api_server_ip=api_server_ip, shared_ip=shared_ip)
 
 
 def list_api_nodes(config: ClusterConfig) -> list[NodeConfig]:
@@ -299,9 +334,9 @@ def _control_member(config: ClusterConfig, control: ControlPlaneLocation, number
     if number == 1 and config.hollow_nodes and IPV6 in config.ip_families:
         further += (routed_address_in_family(translate_to_lan(config.lan, HOLLOW_NODE_CIDR), IPV6),)
     dials_from = control.ingress_client_ips if len(config.ip_families) > 1 else ()
-    return NetworkMember(
-        control.name, control_plane_ip(number, config.lan), extra_ips=further, nginx_source_ips=dials_from
-    )
+    shared_ip = config.network_block and shared_addresses.control_plane_address(config.network_block, number)
+    address = control_plane_ip(number, config.lan)
+    return NetworkMember(control.name, address, extra_ips=further, nginx_source_ips=dials_from, shared_ip=shared_ip)
 
 
 def _localhost(config: ClusterConfig) -> str:

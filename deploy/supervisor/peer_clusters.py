@@ -19,8 +19,8 @@ from argosy.deploy.network import lan_cidrs
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.nodes.services import read_service_statuses
 from argosy.deploy.spec.cluster import ClusterConfig, require_config
-from argosy.deploy.spec.layout import Layout, node_ip
-from argosy.deploy.spec.topology import lan_addresses
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.topology import node_addresses
 from argosy.objects.errors import ApiError
 
 log = logs.get("deploy.peer_clusters")
@@ -40,7 +40,7 @@ def list_node_addresses(config: ClusterConfig, peers: Sequence[ClusterConfig]) -
     found: dict[str, tuple[str, ...]] = {}
     for each in (*peers, config):
         for node in each.nodes:
-            addresses = lan_addresses(each, node_ip(node.number, each.lan))
+            addresses = node_addresses(each, node)
             found |= {node.name: addresses, f"{node.name}.{each.name}": addresses}
     return found
 

@@ -43,7 +43,7 @@ def add_container(layout: Layout, address: str, names: Sequence[str]) -> None:
     if invalid := [name for name in names if not _NAME.fullmatch(name)]:
         raise UserError(f"{invalid[0]!r} is not a valid host name")
     config = require_config(layout)
-    if not config.uplink and not config.docker_bridge:
+    if not config.uplink and not config.network:
         raise UserError(f"cluster {layout.name!r} cannot reach {names[0]}, because it has no outbound access")
     for node in config.nodes:
         if node.should_run:

@@ -17,7 +17,7 @@ class _Subnet(dict[str, str]):
     """An entry of a network's `IPAM.Config`, which prints as Docker's struct does because scripts cut it up."""
 
     def __str__(self) -> str:
-        return f"{{{self['Subnet']}  {self.get('Gateway', '')} map[]}}"
+        return f"{{{self['Subnet']} {self.get('IPRange', '')} {self.get('Gateway', '')} map[]}}"
 
 
 def describe_clusters(objects_program: Sequence[str]) -> dict[str, Any]:
@@ -49,10 +49,20 @@ def inspect(arguments: Sequence[str], object_type: str, objects_program: Sequenc
     if not known.keys() >= set(given.names):
         return None
     if NETWORK_NAME in given.names:
-        known[NETWORK_NAME]["Containers"] |= docker_network.list_endpoints(docker_network.find_docker())
+        docker, own = docker_network.find_docker(), known[NETWORK_NAME]
+        real = docker_network.inspect_network(docker, NETWORK_NAME) if described.get("hosts") else {}
+        pools = [_Subnet(pool) for pool in real.get("IPAM", {}).get("Config") or ()]
+        own["Containers"] |= docker_network.list_endpoints(docker)
         shared = [each for each in described["networks"].values() if "Gateway" in each["IPAM"]["Config"][0]]
-        for network in shared if known[NETWORK_NAME] in shared else ():
-            known[NETWORK_NAME]["Containers"] |= network["Containers"]
+        for network in shared if own in shared else ():
+            own["Containers"] |= network["Containers"]
+        first, *six = own["IPAM"]["Config"]
+        if same := [pool for pool in pools if pool["Subnet"] == first["Subnet"]]:
+            # Docker describes its network itself, but knows neither the nodes nor their IPv6 subnet.
+            six = six or [pool for pool in pools if pool not in same]
+            ipam = real["IPAM"] | {"Config": [_Subnet(first | same[0]), *six]}
+            has_ipv6 = own["EnableIPv6"] or real.get("EnableIPv6", False)
+            known[NETWORK_NAME] = real | {"IPAM": ipam, "Containers": own["Containers"], "EnableIPv6": has_ipv6}
         if len(clusters) > max(len(shared), 1):
             print(f"docker: not all clusters share a network; this is that of {clusters[-1]}", file=sys.stderr)
     return _print_objects([known[name] for name in given.names], given.format)

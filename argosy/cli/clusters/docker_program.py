@@ -118,6 +118,9 @@ def _join_network(arguments: Sequence[str], docker: Path, objects_program: Seque
     described = docker_inspect.describe_clusters(objects_program)
     if not described["networks"]:
         return None
+    if waiting := described.get("waiting"):  # Docker has started after these clusters, or has lost the network.
+        subprocess.run([*objects_program, "join", waiting[0]], stdin=subprocess.DEVNULL, check=True)
+        described = docker_inspect.describe_clusters(objects_program)
     docker_network.ensure_network(docker)
     if arguments[0] != "network":
         hosts = [f"--add-host={name}:{address}" for name, address in described.get("hosts", {}).items()]

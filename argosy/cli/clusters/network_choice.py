@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import subprocess
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -14,13 +15,16 @@ from argosy.cli.cluster_config.up_options import UpOptions
 from argosy.cli.clusters import docker_network
 from argosy.cli.clusters.docker_queries import NETWORK_NAME
 from argosy.deploy.config.file_settings import FileSettings
-from argosy.deploy.network import lan_cidrs, shared_bridge, shared_network
+from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.network import lan_cidrs, shared_bridge, shared_subnets
+from argosy.deploy.network.shared_bridge import DockerBridge
+from argosy.deploy.spec import shared_addresses
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import NAME_PATTERN, find_overlap
+from argosy.deploy.spec.layout import NAME_PATTERN, Layout, find_overlap
 
 PRIVATE: Final = "none"
-DOCKER_SUBNETS: Final = tuple(f"172.{number}.0.0/16" for number in range(18, 31))
-"""The subnets to try for a new network, from Docker's default pool."""
+MOVE_TIMEOUT_S: Final = 15.0
+MOVE_POLL_S: Final = 0.2
 
 
 def choose_network(options: UpOptions, file_settings: FileSettings) -> str:
@@ -43,42 +47,91 @@ def choose_network(options: UpOptions, file_settings: FileSettings) -> str:
 
 
 def join_docker_network(config: ClusterConfig) -> ClusterConfig:
-    """Return the config with the bridge and subnet of Docker's network, if Docker runs on this machine.
+    """Return a new cluster's config with the subnet of Docker's network and a block in it, if Docker runs here.
 
-    Raises ValueError if a container has one of the addresses that the cluster needs.
+    Raises ValueError if containers have addresses in every free block.
     """
-    docker = docker_network.find_docker() if config.network else None
-    found = docker and (docker_network.inspect_network(docker, config.network) or _create_network(docker, config))
-    if not found or found.get("Driver") != "bridge":
+    found = _ensure_network(config)
+    config = replace(config, network_gateway=_find_bridge(found).gateway)
+    if not (free := shared_subnets.list_free_blocks(config)):
         return config
-    bridge = (found.get("Options") or {}).get("com.docker.network.bridge.name") or f"br-{found['Id'][:12]}"
-    subnets = [each["Subnet"] for each in found["IPAM"]["Config"] or () if ":" not in each["Subnet"]]
-    if not subnets or bridge not in shared_bridge.list_devices():  # Docker is rootless, or on another machine.
-        return config
-    block = shared_network.docker_block(lan_cidrs.choose_lan_cidr(config), subnets[0])
-    for container in (found.get("Containers") or {}).values():
-        if block and (address := container.get("IPv4Address")) and ipaddress.ip_interface(address).ip in block:
-            raise ValueError(
-                f"the container {container['Name']} has the address {address} on the network {config.network}, but "
-                f"the cluster needs {block}; give the container another address, or pass --network {PRIVATE}"
+    pools = [pool["IPRange"] for pool in found["IPAM"]["Config"] if pool.get("IPRange")]
+    # Blocks without containers are best, and among them those from which Docker assigns no addresses.
+    block = min(free, key=lambda each: (bool(_describe_conflict(found, each)), bool(find_overlap(each, pools))))
+    if conflict := _describe_conflict(found, block):
+        raise ValueError(f"{conflict}; give the container another address, or pass --network {PRIVATE}")
+    return replace(config, network_block=block)
+
+
+def follow_docker_network(config: ClusterConfig) -> None:
+    """Move a saved cluster and the others on its network to Docker's bridge, if Docker runs here.
+
+    Raises ValueError if a container has one of the cluster's addresses, or OSError.
+    """
+    found = _ensure_network(config)
+    if not (bridge := _find_bridge(found)).name:
+        return
+    if conflict := config.network_block and _describe_conflict(found, config.network_block):
+        raise ValueError(f"{conflict}; remove the container, or give it another address")
+    names = [each.name for each in (config, *lan_cidrs.list_peers(config))]
+    moving = [name for name in names if shared_bridge.load_docker_bridge(name) != bridge]
+    for name in moving:
+        shared_bridge.save_docker_bridge(name, bridge)
+    # A supervisor that is paused or cannot attach logs why, and must not stop this cluster.
+    wait_until(
+        lambda: all(shared_bridge.is_settled_on(Layout(name), bridge.name) for name in moving),
+        MOVE_TIMEOUT_S,
+        MOVE_POLL_S,
+    )
+
+
+def _describe_conflict(network: dict[str, Any], block: str) -> str:
+    """Return a message about a container of Docker's network that has an address in the block, if there is one."""
+    for container in (network.get("Containers") or {}).values():
+        if (address := container.get("IPv4Address", "").partition("/")[0]) and find_overlap(address, [block]):
+            return (
+                f"the container {container['Name']} has the address {address} on the network {network['Name']}, but "
+                f"the cluster needs {block}"
             )
-    return replace(config, docker_bridge=bridge, docker_subnet=subnets[0])
+    return ""
 
 
-def _create_network(docker: Path, config: ClusterConfig) -> dict[str, Any]:
-    """Create Docker's network with room for clusters, and return it. Return nothing if Docker does not run."""
-    taken = (*map(str, lan_cidrs.list_routed_networks(ipv6=False)), *config.pod_cidrs, *config.service_cidrs)
+def _find_bridge(network: dict[str, Any]) -> DockerBridge:
+    """Return the bridge of Docker's network. It is empty if Docker is rootless or on another machine."""
+    if network.get("Driver") != "bridge":
+        return DockerBridge()
+    name = (network.get("Options") or {}).get("com.docker.network.bridge.name") or f"br-{network['Id'][:12]}"
+    # Docker omits the gateway of a network that was created with only a subnet.
+    bridges = [DockerBridge(name, address) for address in shared_bridge.list_addresses(name)]
+    subnets = [pool["Subnet"] for pool in network["IPAM"]["Config"] or ()]
+    return next((each for subnet in subnets for each in bridges if each.subnet == subnet), DockerBridge())
+
+
+def _ensure_network(config: ClusterConfig) -> dict[str, Any]:
+    """Return Docker's network for a cluster, which is created if needed. Return nothing if Docker does not run."""
+    docker = docker_network.find_docker() if config.network and not is_in_rootless_cluster() else None
+    if docker is None:
+        return {}
+    if found := docker_network.inspect_network(docker, config.network):
+        return found
+    own = [config.network_gateway] if config.network_block else []
+    return _create_network(docker, config.network, own or shared_subnets.list_free_gateways(config, has_docker=True))
+
+
+def _create_network(docker: Path, name: str, gateways: Sequence[str]) -> dict[str, Any]:
+    """Create Docker's network in the first subnet that Docker accepts, with room for clusters, and return it."""
     with suppress(subprocess.TimeoutExpired):
-        for subnet in (each for each in DOCKER_SUBNETS if not find_overlap(each, taken)):
-            pool = subnet.replace("/16", f"/{shared_network.DOCKER_RANGE_PREFIX_BITS}")
+        for gateway in map(ipaddress.IPv4Interface, gateways):
+            subnet = str(gateway.network)
+            flags = [f"--subnet={subnet}", f"--gateway={gateway.ip}"]
             done = subprocess.run(
-                [docker, "network", "create", f"--subnet={subnet}", f"--ip-range={pool}", config.network],
+                [docker, "network", "create", *flags, f"--ip-range={shared_addresses.docker_range(subnet)}", name],
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
                 timeout=docker_network.QUERY_TIMEOUT_S,
                 check=False,
             )
             # Another cluster may have created the network in the meantime.
-            if (found := docker_network.inspect_network(docker, config.network)) or b"overlap" not in done.stderr:
+            if (found := docker_network.inspect_network(docker, name)) or b"overlap" not in done.stderr:
                 return found
     return {}

@@ -34,6 +34,7 @@ def restore(
     from argosy.base.optional_dependencies import require_linux
     from argosy.base.well_known import cluster_name_flag
     from argosy.cli.cluster_config.up_options import UpOptions
+    from argosy.cli.clusters.network_choice import join_docker_network
     from argosy.cli.clusters.up import up
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.backup import restore
@@ -48,7 +49,9 @@ def restore(
         Progress().step("the cluster's files are restored", to="restore the cluster's files"),
         restore.open_backup(file, layout) as backup,
     ):
-        ports = restore.restore_files(backup, layout, etcd_servers, feature_gates or ()).port_mappings
+        ports = restore.restore_files(
+            backup, layout, etcd_servers, feature_gates or (), join_docker_network
+        ).port_mappings
     if ports:
         print(f"Published ports (they may differ from the original's): -p {' -p '.join(map(str, ports))}.")
     begun = RealClock().now()

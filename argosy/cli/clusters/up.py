@@ -113,6 +113,10 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
             objects = objects or manifests.read_saved_manifests(existing)
             plan = replace(plan, is_changed=config != existing or _registries_differ(layout, registries))
             plan = resume.record_start(layout, change, "up", plan)
+        if config.network:
+            from argosy.cli.clusters import network_choice
+
+            network_choice.follow_docker_network(config)
         _apply_plan(layout, config, plan, objects, progress, prestarted)
     resume.rerun_interrupted_commands(layout)
     _print_chosen_ports(options, config)

@@ -64,6 +64,7 @@ def add(
 ) -> None:
     """Add a node and wait until it is Ready."""
     from argosy.cli.cluster_config.flag_values import parse_disk_size, parse_node_size
+    from argosy.cli.clusters import network_choice
     from argosy.deploy.lifecycle import cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.rootless import limits
@@ -88,6 +89,7 @@ def add(
             node, config = new.name, config.with_node(replace(new, flags=flags))
         limits.check_config(config)
         transitions.check_running(layout)
+        network_choice.follow_docker_network(config)
         change.begin("node add", node)
         launch.apply_config(config, layout)
         _wait_ready(layout, node)

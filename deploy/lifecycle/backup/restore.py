@@ -7,7 +7,7 @@ higher revision, which forces clients that watched the original to relist.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from typing import Final
@@ -65,11 +65,16 @@ def open_backup(path: str, layout: Layout) -> Iterator[BackupReader]:
 
 
 def restore_files(
-    backup: BackupReader, layout: Layout, etcd_servers: str = "", gates: Sequence[str] = ()
+    backup: BackupReader,
+    layout: Layout,
+    etcd_servers: str = "",
+    gates: Sequence[str] = (),
+    join_network: Callable[[ClusterConfig], ClusterConfig] = lambda config: config,
 ) -> ClusterConfig:
     """Write a backup's contents as the files of a new, stopped cluster, and return that cluster's configuration.
 
     `etcd_servers` replaces the saved URLs of an external etcd, and `gates` switches feature gates.
+    `join_network` adds the subnet that the cluster's shared network has in this machine's Docker.
     Nothing is written if an interrupted restore already wrote everything. On failure, all files are removed again.
     The caller starts the cluster and then calls `mark_restore_finished`. Raises BackupError, PreflightError,
     ConfigError, BadSnapshotFile, OSError, or ValueError for a gate.
@@ -89,6 +94,7 @@ def restore_files(
     if not is_resumed:
         cleanup.remove_leftovers(layout, lambda _: nullcontext())
         check_names_are_free(layout, saved)
+    saved = join_network(replace(saved, name=layout.name, network_gateway="", network_block=""))
     try:
         if is_resumed:
             # The marker stays, so that no command starts the incomplete cluster.

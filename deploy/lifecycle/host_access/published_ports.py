@@ -16,7 +16,7 @@ from typing import Final
 from argosy.base.ip_families import ip_family, join_host_port
 from argosy.base.well_known import cluster_name_flag, is_in_rootless_cluster
 from argosy.deploy.linux import netns
-from argosy.deploy.network import lan_cidrs
+from argosy.deploy.network import lan_cidrs, shared_subnets
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
@@ -60,7 +60,8 @@ def allocate_lan_and_ports(config: ClusterConfig) -> ClusterConfig:
     config = with_ingress_port(config)
     check_ports(config)
     if is_in_rootless_cluster():  # A backup may come from root's cluster.
-        config = replace(config, network="", docker_bridge="", docker_subnet="")
+        config = replace(config, network="", network_gateway="", network_block="")
+    config = shared_subnets.allocate_block(config)
     return replace(config, lan=lan_cidrs.choose_lan_cidr(config)) if config.is_on_lan else config
 
 

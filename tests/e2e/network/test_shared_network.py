@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import glob
+import ipaddress
 import json
 import os
 import shutil
@@ -33,12 +34,15 @@ BOOT = f"""
     ip link set lo up && ip link add eth0 up type bridge && ip address add 192.0.2.2/24 dev eth0
     ip route add default via 192.0.2.1
     echo '{{"deprecated-key-path": "/run/key.json"}}' >daemon.json
-    dockerd --data-root "$PWD/docker" --config-file daemon.json --host "$DOCKER_HOST" --cgroup-parent /{CGROUP} \
-        >docker.log 2>&1 &
     argosy kind-shim bin --docker >/dev/null
     echo ready
     read -r _
 """
+START_DOCKER = f"""
+    setsid dockerd --data-root "$PWD/docker" --config-file daemon.json --host "$DOCKER_HOST" \
+        --cgroup-parent /{CGROUP} >docker.log 2>&1 &
+"""
+REAL_DOCKER = "$(type -ap docker | sed -n 2p)"
 BUILD = """
     mkdir -p base/bin app && cp "$(command -v busybox)" base/bin && ln -s busybox base/bin/sh
     tar -C base -c . | docker import - base
@@ -90,7 +94,10 @@ def fetch_from_pod(url: str) -> str:
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    """Yield a machine with two clusters, each of which serves an image that Docker built at port 8080 of its node."""
+    """Yield a machine with two clusters, each of which serves an image that Docker built at port 8080 of its node.
+
+    The first cluster is older than Docker.
+    """
     with contextlib.ExitStack() as stack:
         for root in (STATE_ROOT, LOGS_ROOT):  # `argosy down` deletes an empty one, and with it the mounts on it.
             os.makedirs(root, exist_ok=True)
@@ -99,11 +106,12 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
         stack.enter_context(made.process)
         assert made.process.stdout.readline() == "ready\n"
         try:
+            made.run(f"kind create cluster --name {FIRST} --wait 5m\n{START_DOCKER}")
             made.eventually("docker info")
-            made.run(BUILD)
+            made.run(f"{BUILD}\nkind create cluster --name {SECOND} --wait 5m")
             for name in (FIRST, SECOND):
                 made.run(f"""
-                    kind create cluster --name {name} --wait 5m
+                    kubectl config use-context kind-{name}
                     kind load docker-image --name {name} web:1
                     until kubectl get serviceaccount default; do sleep 1; done
                     kubectl run web --image web:1 --port 80 --overrides '{json.dumps(with_host_port())}' \
@@ -123,15 +131,35 @@ def with_host_port() -> dict:
     return {"spec": {"containers": [{"name": "web", "ports": [{"containerPort": 80, "hostPort": 8080}]}]}}
 
 
+def node_ip(machine: Machine, cluster: str) -> str:
+    return machine.run(f"kubectl --context kind-{cluster} get nodes -o jsonpath={{..addresses[0].address}}")
+
+
+def test_kubernetes_docker_and_dns_agree_on_the_addresses(machine: Machine) -> None:
+    (real,), (shown,) = (json.loads(machine.run(f"{each} network inspect kind")) for each in (REAL_DOCKER, "docker"))
+    (pool,) = real["IPAM"]["Config"]
+    assert shown | {"Containers": {}} == real and pool["IPRange"] == pool["Subnet"].replace("/16", "/18")
+    for cluster in (FIRST, SECOND):
+        node, address = f"{cluster}-control-plane", node_ip(machine, cluster)
+        assert ipaddress.ip_address(address) in ipaddress.ip_network(pool["Subnet"])
+        endpoint = json.loads(machine.run(f"docker inspect {node}"))[0]["NetworkSettings"]["Networks"]["kind"]
+        assert (endpoint["IPAddress"], endpoint["Gateway"]) == (address, pool["Gateway"])
+        assert shown["Containers"][node]["IPv4Address"] == f"{address}/16"
+        assert machine.eventually(f"docker exec {FIRST}-control-plane getent hosts {node}").split()[0] == address
+
+
 def test_containers_and_nodes_reach_each_other(machine: Machine) -> None:
-    pool = json.loads(machine.run("$(type -ap docker | sed -n 2p) network inspect kind"))[0]["IPAM"]["Config"][0]
-    assert pool["IPRange"] == pool["Subnet"].replace("/16", "/18")
     url = f"http://{FIRST}-control-plane:8080"
     assert machine.run(f"docker run --rm --network kind base busybox timeout 20 busybox wget -qO- {url}") == "built"
     # As with kind's local registry, this container's default route is on another network.
     machine.run("docker run -d --name files web:1 && docker network connect kind files")
     assert machine.run(fetch_from_node(SECOND, "http://files")) == "built"
     assert machine.eventually(fetch_from_pod("http://files")) == "built"
+    machine.run("kubectl expose pod web --type LoadBalancer")
+    machine.run("kubectl wait service/web --for jsonpath={.status.loadBalancer.ingress} --timeout 1m")
+    balancer = machine.run("kubectl get service web -o jsonpath={..ingress[0].ip}")
+    for address in (balancer, f"{node_ip(machine, SECOND)}:8080"):
+        assert machine.eventually(f"docker exec files busybox timeout 5 busybox wget -qO- {address}") == "built"
 
 
 def test_clusters_reach_each_other_by_name_and_route_to_pods(machine: Machine) -> None:
@@ -159,6 +187,15 @@ def test_a_partition_cuts_only_what_it_names(machine: Machine) -> None:
         assert machine.eventually(there) == machine.eventually(from_host) == "built"
 
 
+def test_a_container_at_a_nodes_address_stops_the_start(machine: Machine) -> None:
+    address = node_ip(machine, FIRST)
+    machine.run(f"argosy stop --name {FIRST} && docker run -d --name early --network kind --ip {address} web:1")
+    refused = machine.attempt(f"argosy start --name {FIRST}")
+    assert refused.returncode and f"the container early has the address {address}" in refused.stderr
+    machine.run(f"docker rm -f early && argosy start --name {FIRST} --wait 5m")
+    assert machine.eventually(f"curl -fsS -m 3 {address}:8080") == "built"
+
+
 def test_removal_spares_what_others_use(machine: Machine) -> None:
     """This test must run last, because it removes the clusters and Docker's network."""
     address = machine.run("kubectl get pod web -o jsonpath={.status.hostIP}")
@@ -167,5 +204,7 @@ def test_removal_spares_what_others_use(machine: Machine) -> None:
     assert "10.77." not in machine.run("ip -4 address")
     machine.run("docker rm -f files && docker network rm kind")
     assert machine.eventually(f"ip link show argosy.kind >/dev/null && curl -fsS -m 3 {address}:8080") == "built"
+    fetch = f"docker run --rm --network kind base busybox timeout 20 busybox wget -qO- {address}:8080"
+    assert machine.run(fetch) == "built"  # The network is created again, with the subnet that it had.
     machine.run(f"kind delete cluster --name {SECOND}")
     assert "argosy" not in machine.run("ip link")

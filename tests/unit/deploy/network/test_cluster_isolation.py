@@ -21,7 +21,7 @@ UPLINK_IP = "10.0.2.100"
 PORT = 8099
 
 
-@pytest.mark.parametrize("theirs", ["10.95.200.1", "fd00:10:95::200:1"])
+@pytest.mark.parametrize("theirs", ["10.95.200.1", "172.18.188.1", "fd00:10:95::200:1"])
 def test_other_clusters_on_the_machine_are_not_reached_by_the_uplink(layout: Layout, theirs: str) -> None:
     """Another cluster's load balancer accepts traffic from the host, which would include traffic from the uplink."""
     ipv6 = ":" in theirs
@@ -52,7 +52,7 @@ def test_other_clusters_on_the_machine_are_not_reached_by_the_uplink(layout: Lay
             isolation = ClusterIsolation(layout, LAN_CIDR, ipv6=ipv6)
             isolation.sync_routes()
             assert wait_until(lambda: netns.is_port_open(node, theirs, PORT), 10.0)
-            cluster.save_config(ClusterConfig(other.name, lan="10.95.0.0/16"), other)
+            cluster.save_config(ClusterConfig(other.name, lan="10.95.0.0/16", network_block="172.18.188.0/22"), other)
             isolation.sync_routes()
             assert not netns.is_port_open(node, theirs, PORT)
             cleanup.remove_cluster(other)

@@ -293,18 +293,22 @@ def test_only_clusters_like_kinds_share_a_network_unasked(up: Up, monkeypatch: p
             up(flags)
 
 
-def test_a_container_at_a_nodes_address_stops_the_start(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cluster_takes_no_address_of_a_container(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
     network = {
+        "Name": "mesh",
+        "Id": "1",
         "Driver": "bridge",
-        "Options": {"com.docker.network.bridge.name": "lo"},
-        "IPAM": {"Config": [{"Subnet": "172.18.0.0/16"}]},
-        "Containers": {"1": {"Name": "db", "IPv4Address": "172.18.67.1/16"}},
+        "IPAM": {"Config": [{"Subnet": "192.0.2.0/24"}]},
+        "Containers": {"1": {"Name": "db", "IPv4Address": "192.0.2.67/24"}},
     }
     monkeypatch.setattr(network_choice, "is_host_root", lambda: True)
     monkeypatch.setattr(network_choice.docker_network, "find_docker", lambda: "docker")
     monkeypatch.setattr(network_choice.docker_network, "inspect_network", lambda *_: network)
-    monkeypatch.setattr(network_choice.lan_cidrs, "choose_lan_cidr", lambda _config: "10.77.0.0/16")
-    with pytest.raises(ValueError, match=r"the container db has the address 172\.18\.67\.1"):
+    monkeypatch.setattr(network_choice.shared_bridge, "list_addresses", lambda _: ["192.0.2.1/24"])
+    monkeypatch.setattr(network_choice.shared_bridge, "save_docker_bridge", lambda *_: None)
+    assert up("--network mesh").network_block == "192.0.2.128/26"
+    network["Containers"]["2"] = {"Name": "cache", "IPv4Address": "192.0.2.130/24"}
+    with pytest.raises(ValueError, match=r"the container db has the address 192\.0\.2\.67"):
         up("--network mesh")
 
 
