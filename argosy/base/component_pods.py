@@ -32,7 +32,7 @@ NODE_LOST_REASON: Final = "NodeLost"
 """The reason of a pod's Ready condition if the process's whole node or machine is down."""
 SUPERVISOR_USER: Final = "system:argosy-supervisor"
 REPLACEABLE_ANNOTATION: Final = "argosy.dev/replaceable"
-"""Marks a workload whose process steps aside for a user's. That is so in a cluster on one machine."""
+"""Marks a workload whose process steps aside for a user's. Those of earlier releases did not."""
 
 
 class WorkloadState(StrEnum):

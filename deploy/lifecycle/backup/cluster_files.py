@@ -12,13 +12,14 @@ from dataclasses import replace
 from typing import Final
 
 from argosy.deploy.images import catalog
+from argosy.deploy.spec import replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
 CA_FILES: Final = ("ca.crt", "ca.key", "etcd-ca.crt", "etcd-ca.key", "front-proxy-ca.crt", "front-proxy-ca.key")
 SERVICE_ACCOUNT_KEYS: Final = ("sa.key", "sa.pub")
 _EXTERNAL_ETCD_FILES: Final = ("external-etcd-ca.crt", "external-etcd.crt", "external-etcd.key")
-_SETTINGS: Final = ("registries.json", "manifests.sha256", "audit-policy.yaml")
+_SETTINGS: Final = ("registries.json", "manifests.sha256", "audit-policy.yaml", replaced_components.FILE_NAME)
 _FLAG_FILES_DIR: Final = "files"
 """The directory for host files that flags refer to, such as the encryption keys for Secrets."""
 _OUTPUT_FLAGS: Final = ("--audit-log-path", "--log-file")

@@ -76,7 +76,7 @@ class ComponentPublisher:
         from argosy.deploy.network.routes import connect_as_supervisor
 
         async with connect_as_supervisor(layout, config) as client, asyncio.TaskGroup() as group:
-            replacements = Replacements(client, layout, lambda: self._supervisor.config) if config.is_on_lan else None
+            replacements = Replacements(client, layout, lambda: self._supervisor.config)
             self._writer = ComponentWriter(client, self._restart, replacements)
             group.create_task(self._watch(client.pods, component_pods.FIELD_SELECTOR))
             for name in component_pods.WORKLOAD_KINDS:

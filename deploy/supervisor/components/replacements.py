@@ -26,13 +26,15 @@ log = logs.get("deploy.components")
 
 
 class Replacements:
-    """Follows the workloads of a cluster on one machine. `config` returns its present configuration."""
+    """Follows the workloads for one of a cluster's control-plane machines. `config` returns its present configuration."""
 
     def __init__(self, client: Client, layout: Layout, config: Callable[[], ClusterConfig]) -> None:
         self._client = client
         self._layout = layout
         self._config = config
         self._states = replaced_components.load_states(layout)
+        if config().store_peers:  # The cluster had the workload before this machine joined.
+            self._states.setdefault(DNS_NAME, WorkloadState.BUILT_IN)
 
     async def update(self, workloads: Mapping[str, JsonObject | None]) -> set[str]:
         """Act on these workloads, which are None if missing, and return the names of the replaced components.
@@ -68,15 +70,30 @@ class Replacements:
             return
         service, _, endpoint_slice = (item[3] for item in build_dns_objects(dns, config.cluster_dns))
         slices = self._client.endpointslices
-        if not is_replaced:
+        if is_replaced:
+            await _ignore("NotFound", slices.delete(meta.name(endpoint_slice), namespace=NAMESPACE))
+        else:
             await _ignore("AlreadyExists", slices.create(endpoint_slice))
-            return
-        await _ignore("NotFound", slices.delete(meta.name(endpoint_slice), namespace=NAMESPACE))
         found = await _ignore("NotFound", self._client.services.get(meta.name(service), namespace=NAMESPACE))
-        if isinstance(found, dict) and not meta.spec(found).get("selector"):
-            # This is kubeadm's selector. It stays afterwards, when it selects the built-in server's pod.
-            selector = {"k8s-app": meta.labels(service)["k8s-app"]}
-            await self._client.services.update({**found, "spec": {**found["spec"], "selector": selector}})
+        if isinstance(found, dict) and (spec := _select_pods(found, service, is_replaced)) != meta.spec(found):
+            await self._client.services.update({**found, "spec": spec})
+
+
+def _select_pods(found: JsonObject, built_in: JsonObject, is_replaced: bool) -> JsonObject:
+    """Return the spec with which the DNS Service leads to the user's pods, or again to the built-in server's.
+
+    On a machine's own network, the built-in server listens on other ports than the Service, unlike the user's pods.
+    """
+    spec = {**meta.spec(found)}
+    if is_replaced and not spec.get("selector"):
+        # This is kubeadm's selector. It stays afterwards, when it selects the built-in server's pod.
+        spec["selector"] = {"k8s-app": meta.labels(built_in)["k8s-app"]}
+    old, new = ("targetPort", "port") if is_replaced else ("port", "targetPort")
+    targets = {port[old]: port[new] for port in meta.spec(built_in)["ports"]}
+    ports = [
+        {**port, "targetPort": targets.get(port["targetPort"], port["targetPort"])} for port in spec.get("ports", ())
+    ]
+    return spec | {"ports": ports} if ports else spec
 
 
 async def _ignore(reason: str, request: Awaitable[object]) -> object:

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
+from argosy.base.component_pods import image_name
 from argosy.base.well_known import VXLAN_DEVICE
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux.polling import wait_until
@@ -133,6 +134,22 @@ def test_a_service_answers_from_every_pod_and_node_by_address_and_by_name(joined
         for host in (vip, "web", "web.default.svc.cluster.local"):
             script = f"for i in $(seq 30); do wget -qO- http://{host}/; done"
             assert set(joined.cluster.exec(pod, "sh", "-c", script).split()) == names, (pod, host)
+
+
+def test_dns_steps_aside_for_another_image(joined: JoinSite) -> None:
+    def responders() -> set[str]:
+        ask = "(wget -qO- -T 2 http://10.96.0.10:9153/metrics || echo none) | grep -Eom1 'coredns|mine|none'"
+        return collect_responses([ask], joined.machines[FIRST])
+
+    serve = "echo mine >/tmp/metrics; exec httpd -f -p 9153 -h /tmp"
+    container = {"name": "coredns", "image": "busybox:1.35", "command": ["sh", "-c", serve], "args": []}
+    patch = {"spec": {"template": {"spec": {"containers": [container], "terminationGracePeriodSeconds": 1}}}}
+    joined.kubectl("-n", "kube-system", "patch", "deploy/coredns", "-p", json.dumps(patch))
+    try:
+        joined.cluster.eventually(responders, equals={"mine"}, timeout_s=120.0)
+    finally:
+        joined.kubectl("-n", "kube-system", "set", "image", "deploy/coredns", f"*={image_name('coredns')}")
+    joined.cluster.eventually(responders, equals={"coredns"}, timeout_s=120.0)
 
 
 def test_dns_network_policy_works_when_dns_uses_another_port(joined: JoinSite, web: list[dict]) -> None:

@@ -198,7 +198,7 @@ def test_a_container_at_a_nodes_address_stops_the_start(machine: Machine) -> Non
 
 def test_removal_spares_what_others_use(machine: Machine) -> None:
     """This test must run last, because it removes the clusters and Docker's network."""
-    address = machine.run("kubectl get pod web -o jsonpath={.status.hostIP}")
+    address = node_ip(machine, SECOND)
     machine.run(f"kind delete cluster --name {FIRST}")
     assert machine.run(fetch_from_node(SECOND, "http://files")) == "built"
     assert "10.77." not in machine.run("ip -4 address")
