@@ -35,7 +35,7 @@ from argosy.deploy.nodes.units import files as unit_files
 from argosy.deploy.spec import node_stop, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
-from argosy.deploy.spec.topology import NodeLocation, Topology
+from argosy.deploy.spec.topology import NodeLocation, Topology, load_balancer_pools
 from argosy.files.mounts import unescape
 from argosy.pod_network import third_party_cni
 
@@ -209,6 +209,7 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
         ]
 
     agent = process("argosy.node_agent", "agent", secrets.kubelet, *_kubelet_flags(config, node, place, secrets))
+    foreign = ",".join(pool for pool in config.former_pools if pool not in load_balancer_pools(config))
     proxy = process(
         "argosy.node_agent.proxy",
         "proxy",
@@ -220,6 +221,7 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
         *(() if config.cni == "auto" else ("--cni", config.cni)),
         *(() if config.is_on_lan else ("--own-machine", "--service-cidr", config.service_cidr)),
         *(("--components-file", NODE_COMPONENTS_FILE) if config.is_on_lan else ()),
+        *(("--foreign-cidrs", foreign) if foreign else ()),
         *("--pod-ports", str(KUBELET_PORT), *NETWORK_PROBLEM_FLAGS),
     )
 

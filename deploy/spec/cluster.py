@@ -235,6 +235,8 @@ class ClusterConfig:
     """The host's address in that network's subnet, with the prefix length."""
     network_block: str = ""
     """The cluster's CIDR in that subnet (`shared_addresses`). If empty, the nodes' addresses are in `lan`."""
+    former_pools: tuple[str, ...] = ()
+    """The load balancer CIDRs of the clusters that this one was restored from, which may be on the same network."""
     address: str = ""
     """This machine's address if the components use the host's network, or empty for a private LAN."""
     second_address: str = ""
@@ -479,6 +481,7 @@ def encode_config(config: ClusterConfig) -> bytes:
         ("load_balancer", True),
         ("endpoint", None),
         ("store_peers", ()),
+        ("former_pools", ()),
         ("upstream_timing", False),
         *((name, "") for name in ("network", "network_gateway", "network_block")),
     ):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import ipaddress
 import json
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -151,6 +152,8 @@ class NodeLease:
 
     node: str
     duration_s: int
+    foreign_cidrs: tuple[str, ...] = ()
+    """The addresses that it never covers. The Services of a restored cluster have the original's at first."""
 
 
 class LoadBalancerAnnouncer:
@@ -170,6 +173,7 @@ class LoadBalancerAnnouncer:
         """Create the announcer. It adds an index to `services`; `nodes` must contain this node."""
         self._node = lease.node
         self._lease_s = lease.duration_s
+        self._foreign = [ipaddress.ip_network(cidr) for cidr in lease.foreign_cidrs]
         self._host = host
         self._leases = client.leases
         self._services = services
@@ -232,6 +236,7 @@ class LoadBalancerAnnouncer:
         if not self._is_needed():
             return
         names = balancer_addresses(self._services.by_index(BALANCER_INDEX, self._node))
+        names = [name for name in names if not any(ipaddress.ip_address(name) in cidr for cidr in self._foreign)]
         seen = self._services.resource_version
         present = await self._addresses.assigned_addresses()
         await self._addresses.release(sorted(present - set(names)))

@@ -87,6 +87,7 @@ class Config:
     min_sync_period_s: float = option(0.1, help="minimum seconds between syncs")
     sync_period_s: float = option(30.0, help="seconds between periodic checks of the rules")
     full_sync_period_s: float = option(3600.0, help="seconds between full rewrites of the rules in a small cluster")
+    foreign_cidrs: tuple[str, ...] = option((), help="CIDRs whose load balancer addresses belong to another cluster")
     load_balancer_lease_s: int = option(
         9, help="seconds without a renewal before other nodes take over this node's load balancer addresses"
     )
@@ -169,7 +170,7 @@ class ServiceProxy:
         self._balancer = None
         if addresses is not None:
             self._balancer = LoadBalancerAnnouncer(
-                NodeLease(config.node_name, config.load_balancer_lease_s),
+                NodeLease(config.node_name, config.load_balancer_lease_s, config.foreign_cidrs),
                 *(host, client, self._services, self._nodes, addresses),
             )
         self.metrics = ProxyMetrics(host.clock, config.families)

@@ -33,7 +33,7 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.restore_marker import RestoreMarker
 from argosy.deploy.spec.shared_directory import create_state_dir
-from argosy.deploy.spec.topology import LOOPBACK
+from argosy.deploy.spec.topology import LOOPBACK, load_balancer_pools
 from argosy.files import atomic_file, mounts, open_files
 from argosy.host import real_host
 from argosy.objects import times
@@ -94,6 +94,8 @@ def restore_files(
     if not is_resumed:
         cleanup.remove_leftovers(layout, lambda _: nullcontext())
         check_names_are_free(layout, saved)
+    if saved.network:
+        saved = replace(saved, former_pools=tuple(sorted({*saved.former_pools, *load_balancer_pools(saved)})))
     saved = join_network(replace(saved, name=layout.name, network_gateway="", network_block=""))
     try:
         if is_resumed:

@@ -196,6 +196,20 @@ def test_a_container_at_a_nodes_address_stops_the_start(machine: Machine) -> Non
     assert machine.eventually(f"curl -fsS -m 3 {address}:8080") == "built"
 
 
+def test_a_restored_cluster_takes_no_address_of_the_original(machine: Machine) -> None:
+    kubectl, copy = f"kubectl --context kind-{SECOND}", f"{SECOND}-copy"
+    balancer = machine.run(f"{kubectl} get service web -o jsonpath={{..ingress[0].ip}}")
+    # The copy's controller cannot replace an address that the Service asks for.
+    machine.run(f"{kubectl} patch service web -p '{json.dumps({'spec': {'loadBalancerIP': balancer}})}'")
+    try:
+        machine.run(f"argosy backup --name {SECOND} saved.tar && argosy restore saved.tar --name {copy} --wait 5m")
+        assert machine.run("kubectl get nodes -o jsonpath={..addresses[0].address}") != node_ip(machine, SECOND)
+        machine.eventually("kubectl get events | grep 'is not in the load balancer pool'")
+        assert balancer not in machine.run(f"argosy node exec --name {copy} {SECOND}-control-plane -- ip address")
+    finally:
+        machine.attempt(f"argosy down --name {copy}")
+
+
 def test_removal_spares_what_others_use(machine: Machine) -> None:
     """This test must run last, because it removes the clusters and Docker's network."""
     address = node_ip(machine, SECOND)
