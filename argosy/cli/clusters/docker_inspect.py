@@ -11,6 +11,7 @@ from typing import Any
 from argosy.cli.clusters import docker_network, go_template
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, NETWORK_NAME
 from argosy.cli.clusters.flag_parser import FlagParser
+from argosy.cli.startup.docker_client import inspect_network
 
 
 class _Subnet(dict[str, str]):
@@ -50,7 +51,7 @@ def inspect(arguments: Sequence[str], object_type: str, objects_program: Sequenc
         return None
     if NETWORK_NAME in given.names:
         docker, own = docker_network.find_docker(), known[NETWORK_NAME]
-        real = docker_network.inspect_network(docker, NETWORK_NAME) if described.get("hosts") else {}
+        real = inspect_network(docker, NETWORK_NAME) if described.get("hosts") else {}
         pools = [_Subnet(pool) for pool in real.get("IPAM", {}).get("Config") or ()]
         own["Containers"] |= docker_network.list_endpoints(docker)
         shared = [each for each in described["networks"].values() if "Gateway" in each["IPAM"]["Config"][0]]

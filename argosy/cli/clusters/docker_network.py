@@ -6,43 +6,15 @@ through their uplink. Neither kind can use Docker's DNS server, which exists onl
 
 from __future__ import annotations
 
-import json
-import os
 import subprocess
 from collections.abc import Sequence
-from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
-from argosy.cli import shim_file
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, NETWORK_NAME
-
-QUERY_TIMEOUT_S: Final = 30
-
-
-def find_docker() -> Path | None:
-    """Return the first `docker` on PATH that is not Argosy's."""
-    programs = (Path(directory, "docker").absolute() for directory in os.get_exec_path())
-    runnable = (path for path in programs if path.is_file() and os.access(path, os.X_OK))
-    return next((path for path in runnable if not shim_file.is_shim(path)), None)
-
-
-def _query(docker: Path | None, *arguments: str) -> list[dict[str, Any]]:
-    """Return the objects that an `inspect` command prints, or none if Docker is unavailable or lacks them."""
-    with suppress(ValueError, subprocess.TimeoutExpired):
-        if docker is not None:
-            line = [str(docker), *arguments]
-            done = subprocess.run(
-                line, stdin=subprocess.DEVNULL, capture_output=True, timeout=QUERY_TIMEOUT_S, check=False
-            )
-            return list(json.loads(done.stdout))
-    return []
-
-
-def inspect_network(docker: Path | None, name: str) -> dict[str, Any]:
-    """Return what Docker reports about a network, which is nothing if it lacks it or does not run."""
-    return next(iter(_query(docker, "network", "inspect", name)), {})
+from argosy.cli.startup.docker_client import find_docker as find_docker
+from argosy.cli.startup.docker_client import inspect_network, query
 
 
 def list_endpoints(docker: Path | None) -> dict[str, Any]:
@@ -55,7 +27,7 @@ def list_names_by_address(docker: Path | None) -> dict[str, list[str]]:
     """Return the name and aliases of each running container on Docker's network, by its IPv4 address."""
     names = [endpoint["Name"] for endpoint in list_endpoints(docker).values()]
     found = {}
-    for container in _query(docker, "container", "inspect", *names) if names else ():
+    for container in query(docker, "container", "inspect", *names) if names else ():
         endpoint = container["NetworkSettings"]["Networks"].get(NETWORK_NAME) or {}
         if address := endpoint.get("IPAddress"):
             found[address] = [container["Name"].removeprefix("/"), *(endpoint.get("Aliases") or ())]

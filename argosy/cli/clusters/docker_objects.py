@@ -14,9 +14,10 @@ from typing import Any
 
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IPV6
-from argosy.cli.clusters import container_names, docker_lifecycle, kind_program, network_choice
+from argosy.cli.clusters import container_names, docker_lifecycle, kind_program
 from argosy.cli.clusters.docker_queries import NETWORK_NAME, node_labels
 from argosy.cli.options import enter_cluster, format_error
+from argosy.cli.startup import network_choice
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.network import shared_bridge, shared_network
 from argosy.deploy.spec import cluster

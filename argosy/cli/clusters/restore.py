@@ -34,8 +34,8 @@ def restore(
     from argosy.base.optional_dependencies import require_linux
     from argosy.base.well_known import cluster_name_flag
     from argosy.cli.cluster_config.up_options import UpOptions
-    from argosy.cli.clusters.network_choice import join_docker_network
     from argosy.cli.clusters.up import up
+    from argosy.cli.startup.network_choice import join_docker_network
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.backup import restore
     from argosy.deploy.spec import restore_marker

@@ -114,7 +114,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
             plan = replace(plan, is_changed=config != existing or _registries_differ(layout, registries))
             plan = resume.record_start(layout, change, "up", plan)
         if config.network:
-            from argosy.cli.clusters import network_choice
+            from argosy.cli.startup import network_choice
 
             network_choice.follow_docker_network(config)
         _apply_plan(layout, config, plan, objects, progress, prestarted)
@@ -357,7 +357,7 @@ def _new_cluster(
 ) -> ClusterConfig:
     """Return a new cluster's configuration. Raises ValueError for a bad flag, or NotReady if a host check fails."""
     from argosy.cli.cluster_config import new_cluster
-    from argosy.cli.clusters import network_choice
+    from argosy.cli.startup import network_choice
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.machine import preflight
     from argosy.deploy.network import network

@@ -64,7 +64,7 @@ def add(
 ) -> None:
     """Add a node and wait until it is Ready."""
     from argosy.cli.cluster_config.flag_values import parse_disk_size, parse_node_size
-    from argosy.cli.clusters import network_choice
+    from argosy.cli.startup import network_choice
     from argosy.deploy.lifecycle import cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.rootless import limits

@@ -26,7 +26,7 @@ log = logs.get("deploy.components")
 
 
 class Replacements:
-    """Follows the workloads for one of a cluster's control-plane machines. `config` returns its present configuration."""
+    """Follows the workloads for one control-plane machine. `config` returns its present configuration."""
 
     def __init__(self, client: Client, layout: Layout, config: Callable[[], ClusterConfig]) -> None:
         self._client = client

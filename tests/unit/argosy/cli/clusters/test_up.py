@@ -15,9 +15,8 @@ from typer.testing import CliRunner
 
 from argosy.base.errors import UserError
 from argosy.cli.app import build_app
-from argosy.cli.clusters import network_choice
 from argosy.cli.clusters import up as up_command
-from argosy.cli.startup import processes
+from argosy.cli.startup import network_choice, processes
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.addons import AddonError
 from argosy.deploy.lifecycle.store import store_members
@@ -302,8 +301,8 @@ def test_a_cluster_takes_no_address_of_a_container(up: Up, monkeypatch: pytest.M
         "Containers": {"1": {"Name": "db", "IPv4Address": "192.0.2.67/24"}},
     }
     monkeypatch.setattr(network_choice, "is_host_root", lambda: True)
-    monkeypatch.setattr(network_choice.docker_network, "find_docker", lambda: "docker")
-    monkeypatch.setattr(network_choice.docker_network, "inspect_network", lambda *_: network)
+    monkeypatch.setattr(network_choice.docker_client, "find_docker", lambda: "docker")
+    monkeypatch.setattr(network_choice.docker_client, "inspect_network", lambda *_: network)
     monkeypatch.setattr(network_choice.shared_bridge, "list_addresses", lambda _: ["192.0.2.1/24"])
     monkeypatch.setattr(network_choice.shared_bridge, "save_docker_bridge", lambda *_: None)
     assert up("--network mesh").network_block == "192.0.2.128/26"

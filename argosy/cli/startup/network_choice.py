@@ -12,8 +12,7 @@ from typing import Any, Final
 
 from argosy.base.well_known import is_host_root, is_in_rootless_cluster
 from argosy.cli.cluster_config.up_options import UpOptions
-from argosy.cli.clusters import docker_network
-from argosy.cli.clusters.docker_queries import NETWORK_NAME
+from argosy.cli.startup import docker_client
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network import lan_cidrs, shared_bridge, shared_subnets
@@ -22,6 +21,7 @@ from argosy.deploy.spec import shared_addresses
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import NAME_PATTERN, Layout, find_overlap
 
+KIND: Final = "kind"
 PRIVATE: Final = "none"
 MOVE_TIMEOUT_S: Final = 15.0
 MOVE_POLL_S: Final = 0.2
@@ -34,7 +34,7 @@ def choose_network(options: UpOptions, file_settings: FileSettings) -> str:
     if not given:
         # `--no-uplink` asks for a cluster that reaches nothing outside itself.
         is_like_kind = bool(file_settings.storage_class) and options.uplink is not False
-        return NETWORK_NAME if is_like_kind and is_root and segments == 1 else ""
+        return KIND if is_like_kind and is_root and segments == 1 else ""
     if given == PRIVATE:
         return ""
     if not NAME_PATTERN.fullmatch(given):
@@ -109,10 +109,10 @@ def _find_bridge(network: dict[str, Any]) -> DockerBridge:
 
 def _ensure_network(config: ClusterConfig) -> dict[str, Any]:
     """Return Docker's network for a cluster, which is created if needed. Return nothing if Docker does not run."""
-    docker = docker_network.find_docker() if config.network and not is_in_rootless_cluster() else None
+    docker = docker_client.find_docker() if config.network and not is_in_rootless_cluster() else None
     if docker is None:
         return {}
-    if found := docker_network.inspect_network(docker, config.network):
+    if found := docker_client.inspect_network(docker, config.network):
         return found
     own = [config.network_gateway] if config.network_block else []
     return _create_network(docker, config.network, own or shared_subnets.list_free_gateways(config, has_docker=True))
@@ -128,10 +128,10 @@ def _create_network(docker: Path, name: str, gateways: Sequence[str]) -> dict[st
                 [docker, "network", "create", *flags, f"--ip-range={shared_addresses.docker_range(subnet)}", name],
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
-                timeout=docker_network.QUERY_TIMEOUT_S,
+                timeout=docker_client.QUERY_TIMEOUT_S,
                 check=False,
             )
             # Another cluster may have created the network in the meantime.
-            if (found := docker_network.inspect_network(docker, name)) or b"overlap" not in done.stderr:
+            if (found := docker_client.inspect_network(docker, name)) or b"overlap" not in done.stderr:
                 return found
     return {}
