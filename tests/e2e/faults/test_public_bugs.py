@@ -41,6 +41,8 @@ def explore(operator: Path, scenario: Path, results: Path, *flags: str, is_fixed
     assert done.returncode in (0, 1), done.stderr
     report = json.loads(done.stdout)
     assert done.returncode == bool(report["findings"])
+    # Some of them also leave their children behind, which is checked whatever `--fault` selects.
+    report["findings"] = [item for item in report["findings"] if not item["point"].startswith("deletion,")]
     return report
 
 
