@@ -17,13 +17,11 @@ from functools import cache, partial
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
-import orjson
-
 from argosy.api_types import messages
 from argosy.api_types.messages import FieldEncoding, Message, ProtoField, json_fields
-from argosy.control_plane.apiserver.types.memo import BoundedCache
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
 from argosy.control_plane.apiserver.types.protobuf.scalars import encode_special_type, encode_special_zero
+from argosy.control_plane.apiserver.types.protobuf.shared_values import SHARED_FIELDS, sharing
 from argosy.control_plane.apiserver.types.protobuf.wire import (
     FIXED64,
     LENGTH_DELIMITED,
@@ -40,20 +38,6 @@ from argosy.objects.types import JsonObject
 
 MAX_CACHED_PLANS: Final = 512
 """The limit on cached plans per message type, since clients choose the fields. Further plans are not cached."""
-MAX_SHARED_VALUES: Final = 64
-"""The limit on cached encodings per field. It can be small, because a list has a workload's pods side by side."""
-MAX_SHARED_VALUE_BYTES: Final = 4 << 10
-_TEMPLATED: Final = {
-    "core.PodSpec": ("affinity", "securityContext", "tolerations", "topologySpreadConstraints"),
-    "core.Container": (
-        *("args", "command", "env", "envFrom", "ports", "resources", "securityContext", "lifecycle"),
-        *("livenessProbe", "readinessProbe", "startupProbe"),
-    ),
-    "core.VolumeSource": ("configMap", "secret", "projected"),
-    "core.ContainerStatus": ("resources", "allocatedResources"),
-    "meta.ObjectMeta": ("labels", "ownerReferences"),
-}
-"""The fields that are the same in all pods of a workload. Finding one by its JSON is quicker than encoding it."""
 _ENVELOPE_SUFFIX: Final = length_delimited(3, b"") + length_delimited(4, b"")
 """The envelope's empty contentEncoding and contentType fields."""
 
@@ -200,7 +184,7 @@ def _plan(message_type: Message, present_keys: frozenset[str]) -> _Plan:
         else:
             one, wire = _value_writer(field), _WIRES.get(field.encoding, LENGTH_DELIMITED)
             before, has_length = before + encode_tag(number, wire), wire == LENGTH_DELIMITED
-        if field.name in _TEMPLATED.get(message_type.name, ()):
+        if field.name in SHARED_FIELDS.get(message_type.name, ()):
             one = _sharing_writer(message_type.name, number)
         steps.append(_Step(before, None if inlined else field.name, one, has_length, if_null))
         before = b""
@@ -209,22 +193,9 @@ def _plan(message_type: Message, present_keys: frozenset[str]) -> _Plan:
 
 @cache
 def _sharing_writer(message: str, number: int) -> ValueEncoder:
-    """Return the encoder of a field in `_TEMPLATED`, which reuses the encodings of recent values."""
+    """Return the encoder of a field in `SHARED_FIELDS`, which reuses the encodings of recent values."""
     field = messages.get_message(message).fields[number]
-    encode_value = _many_writer(number, field) if field.is_map or field.repeated else _writer(field.message_type)
-    recent: BoundedCache[bytes, bytes] = BoundedCache(MAX_SHARED_VALUES)
-
-    def write(value: Any) -> bytes:
-        key = orjson.dumps(value)
-        found = recent.get(key)
-        if found is None:
-            found = encode_value(value)
-            if len(key) <= MAX_SHARED_VALUE_BYTES:
-                # Copy the key, because orjson leaves spare room behind its result.
-                recent.put(bytes(memoryview(key)), found)
-        return found
-
-    return write
+    return sharing(_many_writer(number, field) if field.is_map or field.repeated else _writer(field.message_type))
 
 
 def _absent(number: int, field: ProtoField) -> bytes:

@@ -217,3 +217,13 @@ def test_the_pods_of_a_workload_share_the_encoding_of_their_template(monkeypatch
         (container,) = decode_envelope(encode(pod(name, cpu)))["spec"]["containers"]
         assert (container["name"], container["resources"]) == (name, {"requests": {"cpu": cpu}})
     assert [data for data in quantities if data.endswith(b"m")] == [b"7001m", b"7002m"]
+
+
+@pytest.mark.parametrize("argument", ["-v", "kube-api-access-aaaaa", '"name":"kube-api-access-aaaaa"'])
+def test_pods_that_share_an_encoding_keep_their_own_token_volumes(argument: str) -> None:
+    for name in ("kube-api-access-aaaaa", "kube-api-access-bbbbb", "kube-api-access-aaaaa", "other"):
+        container = {"name": "c", "args": [argument], "volumeMounts": [{"name": name, "mountPath": "/token"}]}
+        spec = {"containers": [container, container], "volumes": [{"name": name}]}
+        found = decode_envelope(encode({"apiVersion": "v1", "kind": "Pod", "metadata": {}, "spec": spec}))["spec"]
+        assert found["volumes"] == spec["volumes"]
+        assert [{key: each[key] for key in container} for each in found["containers"]] == spec["containers"]
