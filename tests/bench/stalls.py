@@ -216,7 +216,8 @@ def _steps(bench: Bench, api: Api, crds: int, replicas: int) -> dict[str, Callab
     def install_crds() -> None:
         if crds:
             kubectl("create --validate=false -f -", inputs.as_list([inputs.crd(at) for at in range(crds)]))
-            kubectl(f"wait --for=condition=Established crd/{inputs.crd(crds - 1)['metadata']['name']} --timeout=10m")
+            last = f"get crd {inputs.crd(crds - 1)['metadata']['name']} -o jsonpath={{.status}}"
+            wait_until(lambda: "InitialNamesAccepted" in kubectl(last), "the CRDs are served", STEP_TIMEOUT_S, 1.0)
 
     def start_pods() -> None:
         objects = [obj for at in range(APPS_PER_NAMESPACE) for obj in inputs.application(f"app-{at}", replicas)]
