@@ -140,7 +140,7 @@ def _import_images(directory: str, archive: str) -> None:
 def main() -> None:
     """Prepare the directory for the archive on standard input. This must run in namespaces of its own."""
     if os.getpid() != 1:
-        sys.exit("only `argosy up` runs this module")
+        sys.exit("this module runs only in the namespaces that `start_preparing` creates")
     os.nice(10)
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
     _prepare(sys.argv[1], "/proc/1/fd/0")
