@@ -28,6 +28,8 @@ from argosy.host import RealClock
 DEFAULT_THRESHOLD_S: Final = 0.1
 SAMPLES_PER_THRESHOLD: Final = 10
 """A callback's CPU time is accurate to one sample, or to the kernel's tick if that is longer."""
+TIMER_RELOAD_S: Final = 1000.0
+"""The CPU timer counts down from this once it has fired, which tells the handler how late it runs."""
 HEARTBEAT_S: Final = 1.0
 MIN_WAIT_S: Final = 0.5
 """A heartbeat that is this much later than the loop's CPU time explains is reported as a wait."""
@@ -97,13 +99,13 @@ class StallMonitor:
         self._loop = loop
         self._base = base
         self._threshold_s = threshold_s
+        self._interval_s = threshold_s / SAMPLES_PER_THRESHOLD
         self._counts = counts
         self._on_work = on_work
         self._clock = RealClock()
         self._thread = threading.get_ident()
         self._sampled: list[_Callback] = []
         """The callbacks sampled since `_report_sampled` last ran. Only the last one can still be running."""
-        self._is_sampling = False
         self._sampled_cpu_s = self._clock.thread_cpu_s()
         self._gc_begun_s = 0.0
         self._unsampled_gc_s = 0.0
@@ -120,16 +122,15 @@ class StallMonitor:
         for number, handler in ((signal.SIGPROF, self._sample), (signal.SIGALRM, self._note_late_heartbeat)):
             signal.signal(number, handler)
             signal.siginterrupt(number, False)  # System calls made through ctypes are not retried after EINTR.
-        interval_s = self._threshold_s / SAMPLES_PER_THRESHOLD
-        signal.setitimer(signal.ITIMER_PROF, interval_s, interval_s)
+        signal.setitimer(signal.ITIMER_PROF, self._interval_s, TIMER_RELOAD_S)
         gc.callbacks.append(self._time_collection)
         self._schedule_heartbeat()
         try:
             yield
         finally:
             for timer, number in ((signal.ITIMER_PROF, signal.SIGPROF), (signal.ITIMER_REAL, signal.SIGALRM)):
-                signal.setitimer(timer, 0)
                 signal.signal(number, lambda *_: None)  # A signal may be pending, and would end the process.
+                signal.setitimer(timer, 0)
             gc.callbacks.remove(self._time_collection)
             assert self._timer is not None
             self._timer.cancel()
@@ -140,31 +141,28 @@ class StallMonitor:
 
         Python runs a signal handler only between bytecodes, so a long call into C arrives here as one long sample.
         """
-        if self._is_sampling:
-            return
-        self._is_sampling = True
-        try:
-            frames = self._own_frames(frame)
-            root = frames[0] if frames else None
-            if not self._sampled:
-                # This runs before any task's next step, so two steps of one task are never taken for one.
-                self._loop.call_soon_threadsafe(self._report_sampled)
-            if not self._sampled or root is None or self._sampled[-1].root is not root:
-                task = asyncio.current_task(self._loop)
-                name = frames[0].f_code.co_qualname if frames else OTHER_NAME
-                self._sampled.append(_Callback(root, name, task.get_name() if task else ""))
-            callback = self._sampled[-1]
-            before_s, self._sampled_cpu_s = self._sampled_cpu_s, self._clock.thread_cpu_s()
-            used_s, place = self._sampled_cpu_s - before_s, _describe(frames)
-            callback.cpu_s += used_s
-            callback.gc_s += min(self._unsampled_gc_s + self._running_gc_s(), used_s)
-            self._unsampled_gc_s = 0.0
-            if callback.task:  # Other callbacks inherit the context of whatever scheduled them.
-                callback.activity = activity.get()
-            if place in callback.places or len(callback.places) < MAX_PLACES:
-                callback.places[place] = callback.places.get(place, 0.0) + used_s
-        finally:
-            self._is_sampling = False
+        late_s = TIMER_RELOAD_S - signal.getitimer(signal.ITIMER_PROF)[0]
+        before_s, self._sampled_cpu_s = self._sampled_cpu_s, self._clock.thread_cpu_s()
+        used_s, frames = self._sampled_cpu_s - before_s, self._own_frames(frame)
+        root = frames[0] if frames else None
+        if not self._sampled:
+            # This runs before any task's next step, so two steps of one task are never taken for one.
+            self._loop.call_soon_threadsafe(self._report_sampled)
+        if not self._sampled or root is None or self._sampled[-1].root is not root:
+            task = asyncio.current_task(self._loop)
+            name = frames[0].f_code.co_qualname if frames else OTHER_NAME
+            self._sampled.append(_Callback(root, name, task.get_name() if task else ""))
+            # The timer advances only at the kernel's ticks, which many short callbacks in a row can all miss.
+            used_s = min(used_s, self._interval_s + late_s)
+        callback, place = self._sampled[-1], _describe(frames)
+        callback.cpu_s += used_s
+        callback.gc_s += min(self._unsampled_gc_s + self._running_gc_s(), used_s)
+        self._unsampled_gc_s = 0.0
+        if callback.task:  # Other callbacks inherit the context of whatever scheduled them.
+            callback.activity = activity.get()
+        if place in callback.places or len(callback.places) < MAX_PLACES:
+            callback.places[place] = callback.places.get(place, 0.0) + used_s
+        signal.setitimer(signal.ITIMER_PROF, self._interval_s, TIMER_RELOAD_S)
 
     def _own_frames(self, frame: FrameType | None) -> list[FrameType]:
         """Return the running callback's frames, outermost first, without those of `_PLUMBING`."""

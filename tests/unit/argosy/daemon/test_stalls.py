@@ -107,6 +107,32 @@ def test_short_callbacks_do_not_add_up_to_a_stall(watched: Watched) -> None:
     assert watched.lines() == []
 
 
+def test_callbacks_that_the_timer_missed_are_not_charged_to_the_next_one(watched: Watched) -> None:
+    async def work() -> None:
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        for _ in range(10):
+            use_cpu(THRESHOLD_S / 5)
+            await asyncio.sleep(0)
+        signal.setitimer(signal.ITIMER_PROF, 0.001, stalls.TIMER_RELOAD_S)
+        use_cpu(THRESHOLD_S / 3)
+
+    watched.run(work)
+    assert watched.lines() == []
+
+
+def test_one_long_call_into_c_is_a_stall(watched: Watched) -> None:
+    async def work() -> None:
+        count, used_s = 100_000, 0.0
+        while used_s < 2 * THRESHOLD_S:
+            await asyncio.sleep(0)
+            count, begun_s = 4 * count, time.thread_time()
+            sum(range(count))
+            used_s = time.thread_time() - begun_s
+
+    watched.run(work)
+    assert watched.counts.stalls[work.__qualname__] >= 1
+
+
 def test_garbage_collection_is_not_blamed_on_the_callback_that_it_interrupts(watched: Watched) -> None:
     class SlowToFree:
         def __del__(self) -> None:
