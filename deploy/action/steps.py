@@ -46,6 +46,7 @@ MAX_LOG_BYTES = 1 << 16
 WRAPPER_SCRIPT = """#!/bin/sh
 exec {sudo}env PATH="$PATH" ARGOSY_KUBECONFIG="${{ARGOSY_KUBECONFIG:-${{KUBECONFIG%%:*}}}}" \\
   GITHUB_ACTIONS="$GITHUB_ACTIONS" ARGOSY_STRICT_VERSION="$ARGOSY_STRICT_VERSION" \\
+  ARGOSY_SKIP_UNSUPPORTED="$ARGOSY_SKIP_UNSUPPORTED" \\
   ${{ARGOSY_CLUSTER:+ARGOSY_CLUSTER="$ARGOSY_CLUSTER"}} {argosy} "$@"
 """
 """The `argosy` script for later steps. Like `kind`, it needs no sudo, and it honours the step's environment."""

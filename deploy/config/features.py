@@ -6,6 +6,7 @@ Gates and APIs depend on the Kubernetes version (`argosy.versions`). The plugins
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
@@ -85,12 +86,23 @@ def check_runtime_config(report: ValidationReport, lists: Iterable[SettingList],
     """Report the entries that would change which APIs a Kubernetes version serves."""
     for path, value in lists:
         entries = [item.strip().partition("=") for item in value.split(",") if item.strip()]
+        optional = [name for name, _, wanted in entries if _enables_api(wanted) and _is_prerelease(name, version)]
+        for name in optional:
+            # Files that several jobs share enable these for a few of them, and such a job fails at its first request.
+            report.add_note(path, f"{name} is ignored: Argosy does not serve it, so requests for it get a 404")
+        entries = [entry for entry in entries if entry[0] not in optional]
         if reasons := [why for name, _, wanted in entries if (why := runtime_config_problem(name, wanted, version))]:
             report.add_unsupported(path, "; ".join(reasons))
         for name, _, wanted in entries:
             # Earlier releases accepted these, so they are not rejected.
             if name in (("api/all", "api/beta", "api/alpha") if _enables_api(wanted) else ("api/all", "api/ga")):
                 report.add_note(path, f"{name} is ignored: Argosy serves its stable APIs, and no alpha or beta ones")
+
+
+def _is_prerelease(name: str, kubernetes_version: str) -> bool:
+    """Return whether a name is an alpha or beta version of a built-in API group, or its resource, and not served."""
+    found = re.fullmatch(r"(([a-z]+|[a-z.]+\.k8s\.io)/v\d+(alpha|beta)\d+)(/[a-z]+)?", name)
+    return found is not None and found[1] not in served_apis(kubernetes_version)
 
 
 def _enables_api(value: str) -> bool:

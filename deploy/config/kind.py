@@ -108,7 +108,11 @@ CLUSTER_SCHEMA: Final = RecordType(
         Field("nodes", ListType(NODE_SCHEMA), "", "one control-plane node"),
         Field("networking", NETWORKING_SCHEMA, ""),
         Field("featureGates", MapType(BooleanType()), "[Feature gates](../guides/testing/versions.md)."),
-        Field("runtimeConfig", MapType(StringType()), "Must match the served APIs."),
+        Field(
+            "runtimeConfig",
+            MapType(StringType()),
+            "Must match the served APIs. An alpha or beta API stays off, with a note.",
+        ),
         Field("kubeadmConfigPatches", ListType(StringType()), "Patches for all nodes."),
         Field("kubeadmConfigPatchesJSON6902", json_patches.SCHEMA, "JSON patches."),
         Field("containerdConfigPatches", ListType(StringType()), "containerd configuration patches (version 2)."),

@@ -35,6 +35,7 @@ KIND_VERSION: Final = "0.33.0"
 """The version of kind whose command line this follows."""
 DEFAULT_NAME: Final = "kind"
 NETWORK_VARIABLE: Final = "KIND_EXPERIMENTAL_DOCKER_NETWORK"
+SKIP_VARIABLE: Final = "ARGOSY_SKIP_UNSUPPORTED"
 OBJECTS_PROGRAM: Final = (sys.executable, "-P", "-m", "argosy.cli.clusters.docker_objects")
 
 
@@ -85,19 +86,26 @@ def _connect_containers(name: str) -> None:
 
 
 def _create_cluster(given: Namespace) -> None:
-    from argosy.config_file.documents import STANDARD_INPUT, read_text
+    from argosy.config_file.documents import STANDARD_INPUT, ConfigFileError, display_name, read_text
     from argosy.deploy.config import file
 
     with tempfile.TemporaryDirectory() as scratch:
         flags = ["--like-kind"]
-        if path := (given.config or [""])[-1]:
+        if named := (given.config or [""])[-1]:
+            path = named
             if path == STANDARD_INPUT or not os.path.isfile(path):  # A pipe can be read only once.
                 text, path = read_text(path), f"{scratch}/config.yaml"
                 Path(path).write_text(text, encoding="utf-8")
             version = node_image.select_version("", "".join(given.image[-1:]))
-            settings = file.load_settings(path, given.name, skip=given.skip_unsupported, version=version)
+            skip = given.skip_unsupported or os.environ.get(SKIP_VARIABLE, "").lower() in ("1", "true", "yes")
+            try:
+                settings = file.load_settings(path, given.name, skip=skip, version=version)
+            except ConfigFileError as error:
+                # The command is often in a script that the user cannot edit.
+                message = str(error).replace("pass --skip-unsupported", f"set {SKIP_VARIABLE}=1")
+                raise UserError(message.replace(path, display_name(named))) from None
             given.name = given.name or settings.name
-            flags = [f"--config={path}", *(["--skip-unsupported"] if given.skip_unsupported else [])]
+            flags = [f"--config={path}", *(["--skip-unsupported"] if skip else [])]
         given.name = name = given.name or DEFAULT_NAME
         if name in cluster.list_clusters():
             raise UserError(f'failed to create cluster: node(s) already exist for a cluster with the name "{name}"')

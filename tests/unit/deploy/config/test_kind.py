@@ -223,6 +223,14 @@ def test_switching_a_whole_level_of_apis_is_reported(entry: str) -> None:
     assert f"{entry.partition(':')[0]} is ignored" in note
 
 
+@pytest.mark.parametrize(
+    "name", ["resource.k8s.io/v1beta1", "batch/v2alpha1", "storage.k8s.io/v1beta1/volumeattributesclasses"]
+)
+def test_enabling_an_alpha_or_beta_api_is_reported_and_does_not_stop_the_cluster(name: str) -> None:
+    (note,) = read(f"runtimeConfig: {{{name}: 'true'}}").notes
+    assert f"{name} is ignored" in note
+
+
 def test_other_kubernetes_version_warns_once() -> None:
     wanted = read("nodes: [{image: 'kindest/node:v1.27.3'}, {role: worker, image: 'kindest/node:v1.27.3'}]")
     (note,) = wanted.notes

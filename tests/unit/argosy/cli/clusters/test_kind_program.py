@@ -10,8 +10,10 @@ from unittest import mock
 import pytest
 
 from argosy import yaml_io
+from argosy.base.errors import UserError
 from argosy.cli.clusters import kind_program
 from argosy.cli.machines.kind_shim import kind_shim
+from argosy.config_file import documents
 from argosy.deploy.config import node_image
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
@@ -104,3 +106,18 @@ def test_quiet_hides_progress_but_not_notes(
         assert kind_program.main(["create", "cluster", "-q", "--name=absent"]) == 0
     ignored = f"Note: {kind_program.NETWORK_VARIABLE} is ignored, because clusters share the network kind.\n"
     assert tuple(capsys.readouterr()) == ("", ignored + "Note: this is Kubernetes 1.36.\n")
+
+
+def test_a_variable_skips_unsupported_settings_for_a_script_that_cannot_be_edited(capsys, monkeypatch) -> None:
+    text = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nruntimeConfig: {nope.io/v1: 'true'}\n"
+    monkeypatch.setattr(documents, "read_text", lambda path: text)
+    monkeypatch.setattr(kind_program, "_run_argosy", run := mock.Mock(side_effect=UserError("not started")))
+    line = ["create", "cluster", "--name=absent", "--config=-"]
+    assert kind_program.main(line) == 1
+    message = capsys.readouterr().err
+    assert message.startswith("ERROR: standard input line 3")
+    assert "set ARGOSY_SKIP_UNSUPPORTED=1 to start without it" in message
+
+    monkeypatch.setenv("ARGOSY_SKIP_UNSUPPORTED", "1")
+    kind_program.main(line)
+    assert "--skip-unsupported" in run.call_args_list[0].args
