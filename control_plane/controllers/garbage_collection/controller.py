@@ -50,6 +50,8 @@ MAX_DELETED_UIDS: Final = 5000
 UNKNOWN_KIND_RETRY_S: Final = 30.0
 UNOBSERVED_RETRY_S: Final = 2.0
 CACHE_SYNC_TIMEOUT_S: Final = 30.0
+INFORMERS_PER_SLICE: Final = 100
+"""Other tasks run after this many informers have been started."""
 
 
 @dataclass(frozen=True)
@@ -151,6 +153,8 @@ class GarbageCollector(Controller):
                 informer = self._informer_factory.metadata_informer(each.group, each.version, each.plural)
                 group.sources[each] = informer
                 self._watch(each, informer)
+                if len(self._handlers) % INFORMERS_PER_SLICE == 0:
+                    await asyncio.sleep(0)
         for each in [each for each in group.sources if each not in wanted]:
             if f"{each.group}/{each.version}" not in found.stale:
                 await self._stop_watching(each)
