@@ -122,7 +122,6 @@ disabled_plugins = [{unused}]
 
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "{PAUSE_IMAGE}"
-  netns_mounts_under_state_dir = true
   stream_server_address = "127.0.0.1"
   stream_server_port = "0"
   max_concurrent_downloads = 8
@@ -226,6 +225,9 @@ def _config(config_: ClusterConfig, mounts: Sequence[Mount]) -> str:
         default_runtime=default_oci_runtime(),
         cni_bin=cni_bin_dir() if is_hidden else THIRD_PARTY_CNI_BIN_DIR,
     )
+    if not config_.is_on_lan:
+        # The default, /run/netns, is the machine's own here, and a crash would leave files in it.
+        text = _patched(text, {"plugins": {CRI_PLUGIN: {"netns_mounts_under_state_dir": True}}})
     if is_in_rootless_cluster():
         # Only the host's root can load AppArmor profiles.
         text = _patched(text, {"plugins": {CRI_PLUGIN: {"disable_apparmor": True}}})
