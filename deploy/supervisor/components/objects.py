@@ -32,6 +32,7 @@ _WORKLOAD_LABELS: Final = {
     CNI_NAME: {"k8s-app": CNI_NAME, "app": CNI_NAME, "tier": "node"},
 }
 STARTING: Final = "is starting"
+AWAITING_NETWORK: Final = "waits for a node with a CNI plugin"
 _UNKNOWN_EXIT_CODE: Final = 255
 
 
@@ -128,7 +129,8 @@ def build_pod_status(pod: JsonObject, health: ProcessHealth, now: str) -> JsonOb
     if health.is_node_lost and status.get("containerStatuses"):
         # As upstream, a lost node's containers keep their last known state.
         container = {**status["containerStatuses"][0], "ready": False}
-    changes = {"phase": "Running", "conditions": listed, "containerStatuses": [container]}
+    phase = "Pending" if health.problem == AWAITING_NETWORK else "Running"
+    changes = {"phase": phase, "conditions": listed, "containerStatuses": [container]}
     if health.ip:
         changes |= {"hostIP": health.ip, "hostIPs": [{"ip": health.ip}]}
         changes |= {"podIP": health.ip, "podIPs": [{"ip": health.ip}]}

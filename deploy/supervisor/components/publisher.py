@@ -15,15 +15,16 @@ from typing import TYPE_CHECKING, Final
 
 from argosy import logs
 from argosy.base import component_pods
+from argosy.base.well_known import REAL_NODES_SELECTOR
 from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.component import Component, ProxyFinder, list_components
 from argosy.deploy.supervisor.components.health import HealthTracker, listen_address
-from argosy.deploy.supervisor.components.objects import STARTING, ProcessHealth
+from argosy.deploy.supervisor.components.objects import AWAITING_NETWORK, STARTING, ProcessHealth
 from argosy.deploy.supervisor.components.replacements import Replacements
 from argosy.deploy.supervisor.components.writer import ComponentWriter
 from argosy.files import atomic_file
 from argosy.host import Clock
-from argosy.objects import meta
+from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -65,6 +66,8 @@ class ComponentPublisher:
         is_adopted = any(unit and unit.running and unit.running.is_adopted for unit in units)
         self._has_older_controllers = is_adopted and not os.path.exists(supervisor.layout.component_pids_file)
         """Those of a release without that file would try to run the DaemonSets, so none are written."""
+        self._has_pod_network = supervisor.config.has_builtin_cni
+        """Until then CoreDNS is Pending, as upstream. Scripts wait for it to find out whether their plugin works."""
         self._save_pids([])
 
     async def run(self) -> None:
@@ -81,6 +84,7 @@ class ComponentPublisher:
             group.create_task(self._watch(client.pods, component_pods.FIELD_SELECTOR))
             for name in component_pods.WORKLOAD_KINDS:
                 group.create_task(self._watch(self._writer.workload_resource(name), f"metadata.name={name}"))
+            group.create_task(self._await_pod_network(client.nodes))
             await asyncio.sleep(PERIOD_S)  # Most processes are ready by then, which saves a write for each.
             delay_s = MIN_WRITE_INTERVAL_S
             while True:
@@ -121,6 +125,8 @@ class ComponentPublisher:
         wanted = []
         for name, component in self._components.items():
             health = found.get(name) or await self._observe_process(name)
+            if component.spec.kind == "dns" and not self._has_pod_network:
+                health = ProcessHealth("", AWAITING_NETWORK)
             wanted += [(pod, health) for pod in component.pods]
         return wanted
 
@@ -187,6 +193,14 @@ class ComponentPublisher:
             (log.warning if is_rejected else log.debug)("cannot update the pods in kube-system", error=error)
             return False
         return True
+
+    async def _await_pod_network(self, nodes: Resource) -> None:
+        """Return once a node has been Ready, which it is only with a CNI plugin."""
+        while not self._has_pod_network:
+            with contextlib.suppress(ApiError):
+                listed = await nodes.lean().list(labels=REAL_NODES_SELECTOR)
+                self._has_pod_network = any(conditions.is_true(node, "Ready") for node in listed.items)
+            await asyncio.sleep(PERIOD_S)
 
     async def _watch(self, resource: Resource, fields: str) -> None:
         """Have the objects read again whenever one of them changes, until cancelled."""

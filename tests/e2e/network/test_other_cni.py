@@ -101,6 +101,27 @@ def test_nodes_and_pods_report_the_missing_cni_plugin(bare: Cluster) -> None:
     assert "no CNI plugin has written a configuration to /etc/cni/net.d" in said
 
 
+def test_coredns_is_available_only_with_a_cni_plugin(bare: Cluster, request: pytest.FixtureRequest) -> None:
+    (dns,) = bare.get("pods", "-n", "kube-system", "-l", "k8s-app=kube-dns")["items"]
+    assert dns["status"]["phase"] == "Pending"
+    assert "availableReplicas" not in bare.get("deploy", "coredns", "-n", "kube-system")["status"]
+    request.getfixturevalue("plugged")
+    bare.kubectl("wait", "-n", "kube-system", "--for=condition=Available", "deploy/coredns", "--timeout=30s")
+
+
+def test_a_plugin_in_a_pod_finds_the_other_pods_namespaces_where_kind_has_them(plugged: Cluster) -> None:
+    viewer = build_cni_daemon_set()["spec"]["template"]["spec"] | {"nodeName": "node-1"}
+    viewer["volumes"] = [{"name": "netns", "hostPath": {"path": "/run/netns"}}]
+    mount = {"name": "netns", "mountPath": "/run/netns", "mountPropagation": "HostToContainer"}
+    viewer["containers"][0] |= {"command": ["sleep", "1000000"], "volumeMounts": [mount]}
+    for new in ({"metadata": {"name": "viewer"}, "spec": viewer}, pod("later", "node-1")):
+        plugged.apply({"apiVersion": "v1", "kind": "Pod", **new})
+        plugged.wait(f"pod/{new['metadata']['name']}", "condition=Ready", timeout_s=90)
+    script = 'for path in /run/netns/*; do nsenter "-n$path" ip address; done'
+    shown = plugged.kubectl("exec", "viewer", "--", "sh", "-c", script)
+    assert f"{plugged.get('pod', 'later')['status']['podIP']}/" in shown
+
+
 def test_pods_on_a_third_party_cni_and_the_control_plane_reach_each_other(plugged: Cluster) -> None:
     near = plugged.get("pod", "near")["status"]["podIP"]
     assert near.startswith("172.30.1.")
