@@ -229,7 +229,7 @@ def _steps(bench: Bench, api: Api, crds: int, replicas: int) -> dict[str, Callab
     def use_kubectl() -> None:
         for command in EVERYDAY_COMMANDS:
             kubectl(command)
-        kubectl("apply -f -", inputs.as_list(inputs.application("applied", 1)))
+        kubectl("apply --request-timeout=15m -f -", inputs.as_list(inputs.application("applied", 1)))
         _wait_for_rollouts(api)
 
     def restart(*components: str) -> None:
