@@ -17,7 +17,6 @@ from argosy import versions
 from argosy.daemon import stalls
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
-_ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
 
 K = TypeVar("K", bound=tuple[str, ...])
 
@@ -48,8 +47,13 @@ def format_labels(names: Sequence[str], values: Sequence[str]) -> str:
     """Format labels as `{name="value",…}`, or return an empty string if there are none."""
     if not names:
         return ""
-    pairs = [f'{name}="{value.translate(_ESCAPES)}"' for name, value in zip(names, values, strict=True)]
+    pairs = [f'{name}="{_escape(value)}"' for name, value in zip(names, values, strict=True)]
     return "{" + ",".join(pairs) + "}"
+
+
+def _escape(value: str) -> str:
+    """Escape a label's value. `str.translate` would look up every character, which takes several times as long."""
+    return value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
 
 
 def header_lines(name: str, kind: str, help_text: str) -> MetricLines:

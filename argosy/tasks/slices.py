@@ -7,7 +7,7 @@ never waits.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeVar
 
 SLICE_ITEMS: Final = 200
@@ -35,3 +35,12 @@ async def consume_in_slices(function: Callable[[T], object], items: list[T]) -> 
         if not items:
             return
         await asyncio.sleep(0)
+
+
+async def collect_in_turns(items: Iterable[T]) -> list[T]:
+    """Return the items of an iterable for which each item is a slice of work."""
+    collected = []
+    for item in items:
+        collected.append(item)
+        await asyncio.sleep(0)
+    return collected

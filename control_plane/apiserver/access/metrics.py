@@ -104,8 +104,8 @@ class RequestMetrics:
         if request.body:
             self.body_sizes.observe(len(request.body), request.resource.group, request.resource.plural, request.verb)
 
-    def metric_families(self, others: Mapping[tuple[str, int], int]) -> list[list[str]]:
-        """Render the request metrics in the Prometheus text format, as one list of lines per metric family.
+    def metric_families(self, others: Mapping[tuple[str, int], int]) -> Iterator[MetricLines]:
+        """Yield the request metrics in the Prometheus text format, one metric family at a time.
 
         `others` counts non-resource requests by verb and code. This bypasses prometheus_client, which would need
         about 0.1 s for these thousands of lines.
@@ -115,33 +115,31 @@ class RequestMetrics:
         codes = {("apiserver", "", "", "", "", verb, "", str(code)): count for (verb, code), count in others.items()}
         labels = (*self.labels, "code")
         name, events = "apiserver_request_sli_duration_seconds", self.event_sizes
-        return [
-            render_family(
-                "counter",
-                "apiserver_request_total",
-                "Requests by resource, verb and code",
-                codes | self.counts_by_code,
-                labels,
-            ),
-            render_histogram(name, "Request latency, excluding time queued by priority and fairness", self.latency),
-            render_histogram("apiserver_request_body_size_bytes", "Request body size in bytes", self.body_sizes),
-            render_histogram(
-                "apiserver_request_filter_duration_seconds",
-                "Time spent in request filters before the handler",
-                self.filter_latency,
-            ),
-            render_family(
-                "counter", "apiserver_watch_events_total", "Events sent to watches", events.counts(), events.labels
-            ),
-            render_histogram("apiserver_watch_events_sizes", "Watch event size in bytes", events),
-            render_family(
-                "counter",
-                "apiserver_request_terminations_total",
-                "Requests rejected because of overload or an unavailable aggregated API",
-                self.terminations,
-                labels,
-            ),
-        ]
+        yield render_family(
+            "counter",
+            "apiserver_request_total",
+            "Requests by resource, verb and code",
+            codes | self.counts_by_code,
+            labels,
+        )
+        yield render_histogram(name, "Request latency, excluding time queued by priority and fairness", self.latency)
+        yield render_histogram("apiserver_request_body_size_bytes", "Request body size in bytes", self.body_sizes)
+        yield render_histogram(
+            "apiserver_request_filter_duration_seconds",
+            "Time spent in request filters before the handler",
+            self.filter_latency,
+        )
+        yield render_family(
+            "counter", "apiserver_watch_events_total", "Events sent to watches", events.counts(), events.labels
+        )
+        yield render_histogram("apiserver_watch_events_sizes", "Watch event size in bytes", events)
+        yield render_family(
+            "counter",
+            "apiserver_request_terminations_total",
+            "Requests rejected because of overload or an unavailable aggregated API",
+            self.terminations,
+            labels,
+        )
 
 
 def object_count_metrics(resources: ResourceRegistry) -> Iterator[MetricLines]:
@@ -236,6 +234,10 @@ class ApiServerMetrics:
 
     def render(self) -> bytes:
         """Render all metrics, including process metrics, in the Prometheus text format."""
+        return b"".join(self.render_parts())
+
+    def render_parts(self) -> Iterator[bytes]:
+        """Yield what `render` returns in parts. Hundreds of CRDs make it too long to render in one step."""
         from prometheus_client import CollectorRegistry, generate_latest
 
         from argosy.control_plane.apiserver.access.metrics_text import build_collector
@@ -249,13 +251,8 @@ class ApiServerMetrics:
         about = "Distribution of the remaining lifetime on the certificate used to authenticate a request."
         lives = render_histogram("apiserver_client_certificate_expiration_seconds", about, self.certificates)
         further = [lines for families in self._extra_sources for lines in families()]
-        return generate_latest(registry) + render_body(
-            [
-                *self.served.metric_families(self.non_resource_counts),
-                apis,
-                lives,
-                _waits(self.flows),
-                *further,
-                *process_metrics(),
-            ]
-        )
+        yield generate_latest(registry)
+        for lines in self.served.metric_families(self.non_resource_counts):
+            if len(lines) > 2:
+                yield render_body([lines])
+        yield render_body([apis, lives, _waits(self.flows), *further, *process_metrics()])

@@ -29,6 +29,7 @@ from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
 from argosy.daemon import health_metrics, zpages
 from argosy.host import Clock
+from argosy.tasks.slices import collect_in_turns
 
 ALWAYS_ALLOWED_PATHS: Final = ("/healthz", "/livez", "/readyz")
 """Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""
@@ -110,7 +111,8 @@ class NonResourceHandler:
         if parts[0] == "openapi":
             return await self._openapi_document(http, parts)
         if path == "/metrics":
-            return responses.bytes_response(http, self._metrics.render(), 200, self._metrics.content_type)
+            content = b"".join(await collect_in_turns(self._metrics.render_parts()))
+            return responses.bytes_response(http, content, 200, self._metrics.content_type)
         if path == health_metrics.SLI_METRICS_PATH:
             return responses.bytes_response(http, self._health.metrics.render(), 200, self._metrics.content_type)
         if path in zpages.GATE_BY_PATH:

@@ -9,6 +9,7 @@ import pytest
 from argosy.api_types import empty_values
 from argosy.control_plane.apiserver.pipeline.verbs import delete, reads
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.daemon import exposition
 from argosy.objects import meta
 from argosy.tasks import slices
 from tests.scene import scene
@@ -63,3 +64,13 @@ async def test_deleting_a_collection_starts_only_a_few_tasks(api, *, monkeypatch
     monkeypatch.setattr(delete, "delete_object", lambda *at: tasks.add(asyncio.current_task()) or delete_object(*at))
     await api.configmaps.delete_collection(namespace="default")
     assert ((await api.configmaps.list(namespace="default")).items, len(tasks)) == ([], 2)
+
+
+@scene("with_rest")
+async def test_the_request_metrics_are_rendered_one_family_at_a_time(api, http, *, monkeypatch: pytest.MonkeyPatch):
+    await create_all(api)
+    work = WorkPerTurn()
+    monkeypatch.setattr(exposition, "render_body", work.counted(exposition.render_body))
+    _, text = await http.call("GET", "/metrics", headers={"Accept-Encoding": "identity"})
+    assert b"apiserver_request_total{" in text
+    assert (work.most, work.total > 3) == (1, True)
