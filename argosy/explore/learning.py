@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
@@ -30,6 +31,8 @@ from argosy.explore.settings import Settings, SetupError, identify
 MAX_DESCRIBED_STEPS: Final = 12
 MAX_LISTED: Final = 5
 _NOT_FOUND: Final = ("code 126", "code 127")
+_CRASH: Final = re.compile(r"^(panic: |fatal error: |[\w.]+(Error|Exception)\b)", re.MULTILINE)
+_ABOUT_ACCESS: Final = re.compile(r"kube.?config|in.?cluster|KUBERNETES_|serviceaccount|connect|ConfigExc", re.I)
 
 
 class Learning:
@@ -87,7 +90,8 @@ class Learning:
                 self._note(f"The operator {reason}, so only one run takes place at a time.")
                 self._pool.max_runs = 1
             outcomes = (serial[0], serial[1])
-        self._adopt([first, *(_require_trace(outcome, "passed once but then failed") for outcome in outcomes)])
+        later = [require_trace(outcome, "passed once but then failed", self.job.settings) for outcome in outcomes]
+        self._adopt([first, *later])
         for message in first.refusals:
             self._note(f"RBAC denies a request even without a fault: {message}")
         for message in dict.fromkeys(first.skipped):
@@ -173,7 +177,7 @@ class Learning:
         """
         settings = self.job.settings
         slow_job = replace(settings, settle_s=max(SLOW_SETTLE_S, settings.settle_s))
-        slow = _require_trace(await self._run(slow_job), "passed three times but then failed")
+        slow = require_trace(await self._run(slow_job), "passed three times but then failed", settings)
         if slow.restless <= self.baseline.restless and _agrees(self.baseline, slow):
             return False
         self.job = replace(self.job, restless=slow.restless | self.baseline.restless)
@@ -184,7 +188,7 @@ class Learning:
         self._note(f"The operator acts after {slow.longest_pause_s:.1f} s of silence; using --settle {settle_s:g}s.")
         self.job = replace(self.job, settings=replace(settings, settle_s=settle_s))
         outcomes = await asyncio.gather(self._run(), self._run())
-        self._adopt([slow, *(_require_trace(outcome, "passed before but then failed") for outcome in outcomes)])
+        self._adopt([slow, *(require_trace(each, "passed before but then failed", settings) for each in outcomes)])
         return True
 
     async def _run_first(self) -> Trace:
@@ -196,7 +200,7 @@ class Learning:
             self.job = replace(self.job, starts_late=True)
             late = await self._run()
             outcome = late if late.trace and late.trace.steps and not late.failure else outcome
-        trace = _require_trace(outcome, "fails")
+        trace = require_trace(outcome, "fails", settings)
         if not trace.steps:
             raise SetupError("the test starts no operator; start it with `cluster.spawn`")
         return trace
@@ -248,7 +252,7 @@ def _find_disagreement(baseline: Baseline) -> str:
     return ""
 
 
-def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
+def require_trace(outcome: Outcome, what_happened: str, settings: Settings) -> Trace:
     """Return the trace of a fault-free scenario run. Raises SetupError with the reason if the run failed."""
     failure = outcome.failure
     trace = outcome.trace
@@ -259,20 +263,33 @@ def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
     where = f" in step {failure.step} ({trace.steps[failure.step]})" if failure.step < len(trace.steps) else ""
     lines = [f"the scenario {what_happened} without any fault{where}: {failure.detail}"]
     lines += [f"    {line}" for line in (*failure.output, *trace.refusals)]
-    if failure.reason == "exit" and failure.detail.endswith(_NOT_FOUND):
-        lines.append(
-            "Check the command of --operator. It runs in a shell, in the project's or the current directory."
+    raise SetupError("\n".join(filter(None, [*lines, _suggest_remedy(failure, trace, settings)])))
+
+
+def _suggest_remedy(failure: Failure, trace: Trace, settings: Settings) -> str:
+    has_exited = failure.reason == "exit"
+    output = "\n".join(failure.output)
+    if has_exited and failure.detail.endswith(_NOT_FOUND):
+        return "Check the command of --operator. It runs in a shell, in the project's or the current directory."
+    if has_exited and any(line.startswith("ModuleNotFoundError") for line in failure.output):
+        return "Install the operator's dependencies, for example into .venv in its project."
+    if failure.reason == "scenario" or trace.calls:
+        is_at_start = has_exited and failure.step == 0
+        return "If the operator needs CRDs or other objects to start, pass them with --setup." * is_at_start
+    if _CRASH.search(output) and not _ABOUT_ACCESS.search(output):
+        return "The operator crashes before it sends a request. Check its command, its build and its environment."
+    if settings.workload is not None:
+        return (
+            f"The operator has sent no request. Check that `{settings.operator}` starts and stays in the foreground. "
+            "--operator changes that command, and --save writes the file for `arguments` and `environment`."
         )
-    elif failure.reason == "exit" and any(line.startswith("ModuleNotFoundError") for line in failure.output):
-        lines.append("Install the operator's dependencies, for example into .venv in its project.")
-    elif failure.reason != "scenario" and not trace.calls:
-        lines.append(
-            'The operator must run in the foreground and use $KUBECONFIG, as in `--kubeconfig "$KUBECONFIG"`. '
-            "If it works only in a pod, pass a DIRECTORY that has its Deployment."
-        )
-    elif failure.reason == "exit" and failure.step == 0:
-        lines.append("If the operator needs CRDs or other objects to start, pass them with --setup.")
-    raise SetupError("\n".join(lines))
+    remedy = "pass a DIRECTORY that has its Deployment"
+    if settings.directory:
+        remedy = "add its Deployment to `manifests` in the file that --save writes"
+    return (
+        'The operator must run in the foreground and use $KUBECONFIG, as in `--kubeconfig "$KUBECONFIG"`. '
+        f"If it works only in a pod, {remedy}."
+    )
 
 
 def _explain_idle_operator(trace: Trace) -> str:
@@ -282,5 +299,8 @@ def _explain_idle_operator(trace: Trace) -> str:
         f"    {message}"
         for message in (*dict.fromkeys(trace.skipped), *trace.refusals, *trace.logged_errors[-MAX_LISTED:])
     ]
-    lines.append("Check that it watches the scenario's namespace. If it is slow to react, raise --settle.")
+    lines.append(
+        "Check that it watches the scenario's namespace. If the samples name or select other objects, pass those "
+        "with --setup. If it is slow to react, raise --settle."
+    )
     return "\n".join(lines)

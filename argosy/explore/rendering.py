@@ -7,6 +7,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,10 +17,11 @@ from argosy import versions
 from argosy.config_file.documents import parse_documents, read_text
 from argosy.deploy.lifecycle import manifests
 from argosy.deploy.lifecycle.manifests import Manifest
+from argosy.explore import charts
 from argosy.explore.settings import SetupError
 from argosy.objects import meta
 
-CHART_FILE: Final = "Chart.yaml"
+CHART_FILE: Final = charts.CHART_FILE
 RELEASE: Final = "operator"
 RENDER_TIMEOUT_S: Final = 300.0
 SHOWN_LINES: Final = 12
@@ -43,8 +45,23 @@ def render(path: Path, helm_flags: Sequence[str] = (), cwd: Path | None = None) 
     if not is_chart(path):
         return manifests.read([str(path)])
     flags = ["--include-crds", "--namespace=default", f"--kube-version={versions.current().version}.0", *helm_flags]
-    rendered = read_output(["helm", "template", RELEASE, str(path.absolute()), *flags], path, cwd)
+    rendered = _render_chart(path, flags, cwd)
     return [item for item in rendered if "install" in meta.annotations(item.obj).get("helm.sh/hook", "install")]
+
+
+def _render_chart(chart: Path, flags: Sequence[str], cwd: Path | None) -> list[Manifest]:
+    if not find_tool("helm"):
+        raise SetupError(f"cannot render the chart in {chart}: Helm is not on PATH; install it")
+    if not (missing := charts.list_missing(chart)):
+        return read_output(["helm", "template", RELEASE, str(chart.absolute()), *flags], chart, cwd)
+    with tempfile.TemporaryDirectory() as directory:
+        copy = Path(directory, "chart")
+        charts.copy_complete(chart, copy)
+        try:
+            return read_output(["helm", "template", RELEASE, str(copy), *flags], chart, cwd)
+        except SetupError as error:
+            hint = f"If it needs {', '.join(missing)}, run `helm dependency build {shlex.quote(str(chart))}`."
+            raise SetupError(f"{str(error).replace(str(copy), str(chart))}\n{hint}") from None
 
 
 def read_file(file: Path, generated: Counter[str] | None = None) -> list[Manifest]:

@@ -18,11 +18,11 @@ from argosy.explore.core.coverage import parse_coverage, parse_shard
 from argosy.explore.core.identity import parse_ids
 from argosy.explore.core.ordering import FIRST_PHASE
 from argosy.explore.core.points import SELECTABLE
-from argosy.explore.project import configuration, inference
+from argosy.explore.project import configuration, inference, own_crds
 from argosy.explore.project.commands import anchor_command
 from argosy.explore.project.configuration import FILE_NAME, MAX_NODES, NETWORKS, Configuration
 from argosy.explore.project.host import require_namespaces
-from argosy.explore.project.summary import format_summary
+from argosy.explore.project.summary import format_own_crds, format_summary
 from argosy.explore.settings import NODES, SETTLE_S, Settings
 
 MAX_JOBS: Final = 256
@@ -84,6 +84,13 @@ def _read_project(options: Options, flags: Configuration) -> Settings:
     elif config.build and not options.dry_run:
         print("Building the operator.", file=stream, flush=True)
         rendering.run_tool(["sh", "-c", config.build], "build the operator", root, BUILD_TIMEOUT_S)
+    if project.awaits_crds and not options.save and not options.dry_run:
+        print("Starting the operator to see which CRDs it creates.", file=stream, flush=True)
+        crds = own_crds.discover(settings)
+        first_note = len(project.notes)
+        inference.add_own_crds(project, crds)
+        print(format_own_crds(project, crds, first_note), file=stream, flush=True)
+        settings = _add_limits(project.settings, config, options)
     return settings
 
 

@@ -9,9 +9,11 @@ import re
 import shlex
 import shutil
 from collections.abc import Sequence
+from itertools import dropwhile
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from argosy.explore.project import go_programs
 from argosy.explore.project.layouts import read_argosy_module
 from argosy.explore.project.repository import Repository
 from argosy.explore.settings import SetupError
@@ -21,8 +23,11 @@ BUILT_PROGRAM: Final = "argosy-results/bin/operator"
 _INSTRUCTION: Final = re.compile(r"^\s*(FROM|ENTRYPOINT|CMD)\s+(.*)", re.MULTILINE | re.IGNORECASE)
 _HANDLER: Final = re.compile(r"^\s*@kopf\.(on\.|timer|daemon)", re.MULTILINE)
 _INTERPRETER: Final = re.compile(r"python[\d.]*|node|java|dotnet|ruby|(ba)?sh")
-_WRAPPERS: Final = ("exec", "tini", "dumb-init", "--", "uv", "poetry", "pipenv", "run")
-_GO_MAIN: Final = re.compile(r"(.*/)?(cmd|[^/]*(operator|controller|manager))|\.")
+_WRAPPERS: Final = ("exec", "tini", "dumb-init", "uv", "poetry", "pipenv", "run")
+_OTHER_PROGRAM: Final = re.compile(r"sidecar|^(integrations?|contrib|addons|extras|tools|scripts)/")
+_PROGRAM_FILES: Final = ("Dockerfile", "Containerfile", "requirements.txt", "pyproject.toml", "setup.py")
+"""A directory with one of these files holds a program of its own."""
+_OTHER_IMAGE: Final = re.compile(r"(?<![a-z])(dbg|debug|dlv|delve|tests?|e2e|bundle|catalog|docs?)(?![a-z])")
 
 
 class Invocation(NamedTuple):
@@ -49,8 +54,7 @@ def read_invocation(repository: Repository, container: JsonObject) -> Invocation
     if len(words) > 2 and words[0].endswith("sh") and re.fullmatch(r"-\w*c", words[1]):
         last = re.split(r"&&|;|\n", words[2].replace("\\\n", " ").strip())[-1]
         words = [re.sub(r"\$\{?(\w+)\}?", r"$(\1)", word) for word in _split(last) if word != "$@"]
-    while words and os.path.basename(words[0]) in _WRAPPERS:
-        words = words[1:]
+    words = _unwrap(words)
     names = [os.path.basename(word) for word in words]
     if "kopf" in names[:3]:
         return _divide_kopf(words[names.index("kopf") + 2 :])
@@ -58,6 +62,16 @@ def read_invocation(repository: Repository, container: JsonObject) -> Invocation
     if words and _INTERPRETER.fullmatch(names[0]):
         length += next((at for at, word in enumerate(words) if at and not word.startswith("-")), 0)
     return Invocation(words[:length], words[length:])
+
+
+def _unwrap(words: list[str]) -> list[str]:
+    """Return a command line without the init process, debugger or package manager that runs the program."""
+    if words and os.path.basename(words[0]) == "dlv":
+        own = words[: words.index("--")] if "--" in words else words
+        return ["manager", *words[len(own) + 1 :]]
+    while words and os.path.basename(words[0]) in _WRAPPERS:
+        words = list(dropwhile(lambda word: word.startswith("-"), words[1:]))
+    return words
 
 
 def _divide_kopf(words: Sequence[str]) -> Invocation:
@@ -80,6 +94,7 @@ def _read_dockerfile(repository: Repository) -> dict[str, list[str]]:
     files = repository.find_named("Dockerfile", "Containerfile")
     files.sort(key=lambda path: (len(path.parts) > 1, not re.search("operator|controller|build", str(path))))
     variants = repository.find_named("*.[Dd]ockerfile", "Dockerfile[.-]*")
+    variants = [path for path in variants if not _OTHER_IMAGE.search(path.name)]
     files += sorted(variants, key=lambda path: not re.search("operator|controller|manager", path.name))
     found: dict[str, list[str]] = {}
     for name, text in _INSTRUCTION.findall(repository.read_text(files[0]).replace("\\\n", " ") if files else ""):
@@ -92,8 +107,9 @@ def _read_dockerfile(repository: Repository) -> dict[str, list[str]]:
     return found
 
 
-def find_command(repository: Repository, program: Sequence[str], search_path: str) -> Command:
-    """Return how to run the operator whose container runs `program`. Raises SetupError if that is unknown."""
+def find_command(repository: Repository, invocation: Invocation, search_path: str) -> Command:
+    """Return how to run the operator whose container has `invocation`. Raises SetupError if that is unknown."""
+    program = invocation.program
     if target := read_argosy_module(repository):
         module, _, variable = target.partition(":")
         if variable:
@@ -105,19 +121,19 @@ def find_command(repository: Repository, program: Sequence[str], search_path: st
         words = [_find_source(repository, word) if word.endswith(".py") else word for word in program[1:]]
         if all(words):
             return Command(shlex.join(["kopf" if name == "kopf" else "python", *words]))
-    if (build := _find_go_build(repository)) and shutil.which("go"):
-        return Command(BUILT_PROGRAM, build)
+    go = go_programs.find_program(repository)
+    subcommand = go_programs.find_subcommand(repository, go, invocation.arguments) if go else []
+    if go and shutil.which("go"):
+        return Command(shlex.join([BUILT_PROGRAM, *subcommand]), go.format_build(BUILT_PROGRAM))
     for path in (f"bin/{name}", "bin/manager", f"./{name}"):
         if shutil.which(str(repository.root.absolute() / path)):
-            return Command(path)
+            return Command(shlex.join([path, *subcommand]))
     packaging = "".join(map(repository.read_text, ("pyproject.toml", "setup.py", "setup.cfg")))
     if re.search(rf"\b{re.escape(name)}\"? *= *[\"']?[\w.]+:", packaging) and shutil.which(name, path=search_path):
         return Command(name)
-    sources = [path for path in repository.find_named("*.py") if not path.name.startswith("test_")]
-    if handlers := [str(path) for path in sources if _HANDLER.search(repository.read_text(path))]:
-        handlers = [path for path in handlers if "sidecar" not in path] or handlers  # That runs in other pods.
+    if handlers := _find_handlers(repository):
         return Command(shlex.join(["kopf", "run", *handlers]))
-    remedy = "install Go, or build it and pass" if build else "pass"
+    remedy = "install Go, or build it and pass" if go else "pass"
     raise SetupError(
         f"cannot tell how to run the operator in {repository.root}; {remedy} its command with --operator"
     )
@@ -130,17 +146,16 @@ def _find_source(repository: Repository, path_in_image: str) -> str:
     return str(next(matches, ""))
 
 
-def _find_go_build(repository: Repository) -> str:
-    modules = {path.parent for path in repository.find_named("go.mod")}
-    mains = [path for path in repository.find_named("main.go") if _GO_MAIN.fullmatch(str(path.parent))]
-    mains += [path for path in repository.find_named("main.go") if ".NewManager(" in repository.read_text(path)]
-    for main in sorted(mains, key=lambda path: "controller-runtime" not in repository.read_text(path)):
-        if module := next((parent for parent in main.parents if parent in modules), None):
-            output = os.path.relpath(BUILT_PROGRAM, module)
-            directory = ["-C", str(module)] if module.parts else []
-            package = f"./{main.parent.relative_to(module)}".removesuffix("/.")
-            return shlex.join(["go", "build", *directory, "-o", output, package])
-    return ""
+def _find_handlers(repository: Repository) -> list[str]:
+    """Return the files with the operator's kopf handlers, without those of other programs in the repository."""
+    sources = [path for path in repository.find_named("*.py") if not path.name.startswith("test_")]
+    counts = {path: count for path in sources if (count := len(_HANDLER.findall(repository.read_text(path))))}
+    own = [path for path in counts if not _OTHER_PROGRAM.search(str(path))] or list(counts)
+    roots = {path.parent for path in repository.find_named(*_PROGRAM_FILES)}
+    programs: dict[Path, list[Path]] = {}
+    for path in own:
+        programs.setdefault(next((parent for parent in path.parents if parent in roots), Path()), []).append(path)
+    return list(map(str, max(programs.values(), key=lambda paths: sum(counts[path] for path in paths), default=[])))
 
 
 def anchor_command(command: str, root: Path) -> str:

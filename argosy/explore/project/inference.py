@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from argosy.explore import scenario
-from argosy.explore.project import commands, installation, layouts, samples
+from argosy.explore import charts, scenario
+from argosy.explore.project import commands, installation, layouts, own_crds, samples
 from argosy.explore.project.configuration import FILE_NAME, Configuration
 from argosy.explore.project.host import can_create_namespaces, require_namespaces
 from argosy.explore.project.repository import Repository
@@ -33,6 +33,8 @@ class Project:
     """What was left out or changed, which the user should know."""
     tests: list[Path] = field(default_factory=list)
     """The kuttl and Chainsaw tests that could serve as the scenario."""
+    awaits_crds: bool = False
+    """Whether the scenario is still missing, because only the running operator can tell its CRDs."""
 
     def list_installed(self, *kinds: str) -> list[JsonObject]:
         """Return the objects of these kinds that are applied before the operator starts."""
@@ -46,11 +48,18 @@ def infer(root: Path, config: Configuration) -> Project:
     project = Project(root, config, Settings(actions=[], directory=str(root.absolute()), nodes=nodes))
     _infer_installation(project, repository)
     _infer_process(project, repository)
-    _infer_scenario(project, repository)
+    _infer_scenario(project, repository, project.list_installed(scenario.CRD))
     _add_missing_account(project)
     _infer_isolation(project)
     _order_setup(project.settings)
     return project
+
+
+def add_own_crds(project: Project, crds: list[JsonObject]) -> None:
+    """Infer the scenario from the CRDs that the operator creates. Every run still leaves it to create them."""
+    project.awaits_crds = False
+    _infer_scenario(project, Repository(project.root), crds)
+    _drop_bare_namespaces(project.settings)
 
 
 def _infer_installation(project: Project, repository: Repository) -> None:
@@ -60,12 +69,17 @@ def _infer_installation(project: Project, repository: Repository) -> None:
         sources = layouts.find_sources(repository, config.helm_flags or (), project.notes)
     else:
         sources = layouts.read_sources(repository, config.manifests, config.helm_flags or ())
-    if not sources.paths and not (config.scenario or config.samples or config.setup):
+    if not (
+        sources.paths or config.scenario or config.samples or config.setup or own_crds.may_create(repository, ())
+    ):
         raise SetupError(
             f"{project.root} is no kubebuilder, Helm, kopf or Argosy project: it has no config/default, chart, "
             "operator Deployment or CRD; pass --operator, --setup and --scenario"
         )
     config.manifests = sources.paths
+    for path in sources.paths:
+        if names := ", ".join(name for name, local in charts.list_missing(project.root / path).items() if not local):
+            project.notes.append(f"The chart {path} is used without {names}, which `helm dependency build` fetches.")
     workloads = [item.obj for item in sources.objects if item.obj["kind"] in installation.WORKLOADS]
     if config.deployment is None:
         config.deployment = meta.name(installation.find_workload(workloads) or {}) or None
@@ -90,7 +104,7 @@ def _infer_process(project: Project, repository: Repository) -> None:
     own += [beside_argosy] * (layouts.PYPROJECT in (config.manifests or ()))
     search_path = os.pathsep.join([*own, inherited, beside_argosy])
     if not config.operator:
-        config.operator, build = commands.find_command(repository, invocation.program, search_path)
+        config.operator, build = commands.find_command(repository, invocation, search_path)
         config.build = build if config.build is None else config.build
     settings.operator = config.operator
     settings.environment = {"PATH": search_path} | (config.environment or {})
@@ -121,11 +135,14 @@ def _infer_process(project: Project, repository: Repository) -> None:
     settings.service_account = settings.service_account or account
 
 
-def _infer_scenario(project: Project, repository: Repository) -> None:
+def _infer_scenario(project: Project, repository: Repository, crds: list[JsonObject]) -> None:
     config = project.config
     settings = project.settings
-    crds = project.list_installed(scenario.CRD)
-    config.namespace = config.namespace or _find_watched_namespace(project)
+    if not config.scenario and not installation.drop_peerings(crds):
+        project.awaits_crds = _may_create_crds(project, repository)
+        if project.awaits_crds:
+            return
+    config.namespace = config.namespace or _find_watched_namespace(project, crds)
     if not config.scenario and not config.samples:
         project.tests = scenario.find_tests(project.root / path for path in repository.files)
         found = samples.find_samples(repository, crds)
@@ -140,14 +157,26 @@ def _infer_scenario(project: Project, repository: Repository) -> None:
     elif config.samples or crds:
         paths = [project.root / path for path in config.samples or ()]
         installed = [obj for action in settings.setup for _, obj in action.objects]
+        installed += [crd for crd in crds if crd not in installed]
         built = samples.build_scenario(paths, installed, config.namespace, project.notes, config.ignore or ())
         setup, settings.actions, settings.creating_steps, settings.tentative, settings.placeholders = built
     else:
-        raise SetupError(f"{project.root} has no CRD; pass the CRDs with --setup, or pass --scenario")
+        raise SetupError(f"{project.root} has no CRD; {own_crds.REMEDY}")
     settings.setup += setup
 
 
-def _find_watched_namespace(project: Project) -> str:
+def _may_create_crds(project: Project, repository: Repository) -> bool:
+    """Return whether the scenario needs CRDs that the operator may create itself."""
+    if paths := [project.root / path for path in project.config.samples or ()]:
+        objects = [item.obj for path in paths for item in samples.read_samples(path)]
+        if all(installation.find_scope(obj, ()) for obj in objects):
+            return False
+    elif scenario.find_tests(project.root / path for path in repository.files):
+        return False
+    return own_crds.may_create(repository, project.list_installed("ClusterRole"))
+
+
+def _find_watched_namespace(project: Project, crds: list[JsonObject]) -> str:
     """Return a namespace that the operator watches, which is `default` if it watches all."""
     settings = project.settings
     own = settings.service_account.rpartition("/")[0] or "default"
@@ -160,7 +189,7 @@ def _find_watched_namespace(project: Project) -> str:
     for value in filter(None, watched):
         first = str(value).split(",")[0].strip("\"' ")
         return first if re.fullmatch(r"[a-z0-9-]+", first) else own
-    groups = {"*", *(crd["spec"]["group"] for crd in project.list_installed(scenario.CRD))}
+    groups = {"*", *(crd["spec"]["group"] for crd in crds)}
     rules = [rule for role in project.list_installed("Role") for rule in role.get("rules") or ()]
     has_local_rights = any((groups - {"kopf.dev"}) & set(rule.get("apiGroups") or ()) for rule in rules)
     return own if has_local_rights or not project.list_installed("ClusterRoleBinding") else "default"
@@ -206,8 +235,12 @@ def _order_setup(settings: Settings) -> None:
     settings.webhooks = [each for each in installed.objects if each[1]["kind"] in scenario.WEBHOOK_KINDS]
     installed.objects = [each for each in installed.objects if each not in settings.webhooks]
     settings.setup += [Action("apply", "the operator's workload", last)] * bool(last)
-    # Applying a bare Namespace again would remove the labels that it was installed with.
-    namespaces = {meta.name(obj) for _, obj in installed.objects if obj["kind"] == "Namespace"}
+    _drop_bare_namespaces(settings)
+
+
+def _drop_bare_namespaces(settings: Settings) -> None:
+    """Keep the setup from applying an installed Namespace again, which would remove its labels."""
+    namespaces = {meta.name(obj) for _, obj in settings.setup[0].objects if obj["kind"] == "Namespace"}
     bare = [scenario.build_namespace(name) for name in namespaces]
     for action in settings.setup[1:]:
         action.objects = [each for each in action.objects if each[1] not in bare]

@@ -72,6 +72,11 @@ def find_crd(obj: JsonObject, crds: Iterable[JsonObject]) -> JsonObject | None:
     )
 
 
+def drop_peerings(crds: Iterable[JsonObject]) -> list[JsonObject]:
+    """Return the CRDs without kopf's own."""
+    return [crd for crd in crds if meta.spec(crd).get("names", {}).get("kind") not in PEERINGS]
+
+
 def find_scope(obj: JsonObject, crds: Iterable[JsonObject]) -> str:
     """Return "Namespaced" or "Cluster", or an empty string if the cluster will not have the object's kind."""
     if built_in := KINDS.get_by_kind(obj["apiVersion"].rpartition("/")[0], obj["kind"]):

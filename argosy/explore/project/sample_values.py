@@ -31,6 +31,8 @@ _TEXTS: Final = {
 }
 """The values for fields whose names end in these words."""
 _FORMATS: Final = {"date-time": "2030-01-01T00:00:00Z", "date": "2030-01-01", "byte": "c2FtcGxl", "duration": "10m"}
+_VARIABLE: Final = re.compile(r"\$\w+|\$\{.+\}|\$\(.+\)|<.+>|\{\{.+\}\}")
+"""Matches a value that a script or the reader should fill in. It counts as missing if the schema rejects it."""
 Sample = tuple[str, JsonObject]
 """An object with its file and line."""
 
@@ -47,6 +49,8 @@ def explain_invalid(obj: JsonObject, schema: JsonObject) -> str:
 def complete(value: Any, schema: JsonObject, name: str = "") -> Any:
     """Return a value with the required fields that it lacks. If it is None, return the simplest valid one."""
     kind = schema.get("type")
+    if isinstance(value, str) and _VARIABLE.fullmatch(value) and not _is_valid(value, schema):
+        value = None
     if value is None and "default" in schema:
         return schema["default"]
     if value is None and schema.get("enum"):
@@ -75,8 +79,11 @@ def _choose_text(name: str, schema: JsonObject) -> str:
     fitting = [text for words, text in _TEXTS.items() if last in words.split("|")]
     texts = [*fitting, TEXT.ljust(schema.get("minLength", 0), "x"), "1", *_TEXTS.values(), *_FORMATS.values()]
     texts[:0] = [_FORMATS[schema["format"]]] if schema.get("format") in _FORMATS else []
-    node = parse_schema(schema)
-    return next((text for text in texts if not any(True for _ in validate(text, node))), texts[0])
+    return next((text for text in texts if _is_valid(text, schema)), texts[0])
+
+
+def _is_valid(text: str, schema: JsonObject) -> bool:
+    return not any(True for _ in validate(text, parse_schema(schema)))
 
 
 def generate(crd: JsonObject) -> JsonObject | None:
@@ -103,14 +110,18 @@ def link(obj: JsonObject, schema: JsonObject, others: Sequence[JsonObject], name
 
     def visit(value: Any, field: str, target: JsonObject | None) -> Any:
         if isinstance(value, dict):
+            if value.get("kind") == TEXT and "apiVersion" in value and not find(field):
+                value = value | {"kind": "ConfigMap"}  # A reference to any object needs a kind that exists.
             return {name: visit(inner, name, find(field)) for name, inner in value.items()}
         if isinstance(value, list):
             return [visit(item, field.removesuffix("s"), None) for item in value]
+        if field == "apiVersion" and value == _TEXTS["version"]:
+            return target[field] if target else "v1"
         if value != TEXT:
             return value
         if field == "namespace":
             return meta.namespace(target or {}) or namespace
-        if target and field in ("kind", "apiVersion"):
+        if target and field == "kind":
             return target[field]
         return meta.name((target if field == "name" else find(field)) or {}) or value
 

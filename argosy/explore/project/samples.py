@@ -14,7 +14,7 @@ from argosy.deploy.lifecycle.manifests import Manifest
 from argosy.explore import rendering
 from argosy.explore.core.checks.named_objects import build_placeholders
 from argosy.explore.core.checks.spec_changes import Change, list_changes
-from argosy.explore.project import sample_values
+from argosy.explore.project import companions, sample_values
 from argosy.explore.project.installation import PEERINGS, find_crd, find_scope, place
 from argosy.explore.project.repository import Repository
 from argosy.explore.project.sample_values import Sample
@@ -27,6 +27,7 @@ MAX_SAMPLE_FILES: Final = 4
 """How many files are used whether or not their samples work. Further samples must pass a trial run."""
 MAX_KINDS: Final = 24
 """Each sample adds to the time of every run and to the number of points."""
+MAX_ALTERNATIVES: Final = 20
 FIRST_NODE: Final = "hollow-1"
 _EXAMPLES: Final = re.compile("sample|example|demo|quickstart", re.IGNORECASE)
 _TESTS: Final = re.compile(r"(?<![a-z])(tests?|testdata|e2e|hack)(?![a-z])")
@@ -57,17 +58,18 @@ def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str
     paths = [path for path in repository.find_mentions(kinds) if not _NOT_A_SAMPLE.search(path.name)]
     chosen: list[Path] = []
     objects: list[JsonObject] = []
-    for path in sorted(paths, key=lambda path: _rank(repository, path, crds)):
+    paths.sort(key=lambda path: _rank(repository, path, crds))
+    for path in paths:
         if (chosen and not _are_related(path, chosen[0])) or len(chosen) == MAX_KINDS:
             continue
         if "openAPIV3Schema" in repository.read_text(path):
             continue
-        own = [item.obj for item in repository.read_objects(path) if _find_version(item.obj, crds)]
+        own = _read_custom(repository, path, crds)
         if chosen and _is_one_off_fixture(repository, path):
             continue
         if own and {obj["kind"] for obj in own}.isdisjoint(obj["kind"] for obj in objects):
-            chosen.append(path)
-            objects += own
+            chosen.append(_prefer_valid(repository, path, own, paths, crds))
+            objects += _read_custom(repository, chosen[-1], crds)
     if not chosen or not _EXAMPLES.search(str(chosen[0].parent)):
         return list(map(str, chosen))
     found: list[Path] = []
@@ -75,9 +77,36 @@ def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str
         if _PATCHED.search(repository.read_text(directory / "kustomization.yaml")):
             found.append(directory)
         else:
-            found += _find_referenced(repository, directory, objects)
+            found += companions.find_files(repository, directory, objects, chosen)
             found += [path for path in chosen if path.parent == directory]
     return list(map(str, found))
+
+
+def _read_custom(repository: Repository, path: Path, crds: Sequence[JsonObject]) -> list[JsonObject]:
+    return [item.obj for item in repository.read_objects(path) if _find_version(item.obj, crds)]
+
+
+def _prefer_valid(
+    repository: Repository, path: Path, own: Sequence[JsonObject], ranked: Sequence[Path], crds: Sequence[JsonObject]
+) -> Path:
+    """Return `path` unless its CRDs reject its samples `own`, and accept those of a related file with these kinds.
+
+    An invalid example is often a fragment that shows one feature, and lacks more than its CRD requires.
+    """
+
+    def are_valid(objects: Sequence[JsonObject]) -> bool:
+        schemas = ((obj, _find_schema(obj, crds)) for obj in objects)
+        return not any(schema and sample_values.explain_invalid(obj, schema) for obj, schema in schemas)
+
+    if are_valid(own):
+        return path
+    kinds = {obj["kind"] for obj in own}
+    mentions = set(repository.find_mentions(kinds))
+    for other in [each for each in ranked if each in mentions and _are_related(each, path)][:MAX_ALTERNATIVES]:
+        objects = _read_custom(repository, other, crds)
+        if {obj["kind"] for obj in objects} == kinds and are_valid(objects):
+            return other
+    return path
 
 
 def _are_related(path: Path, first: Path) -> bool:
@@ -126,16 +155,9 @@ def _find_schema(obj: JsonObject, crds: Sequence[JsonObject]) -> JsonObject:
     return (_find_version(obj, crds).get("schema") or {}).get("openAPIV3Schema") or {}
 
 
-def _find_referenced(repository: Repository, directory: Path, samples: Sequence[JsonObject]) -> list[Path]:
-    """Return the files in `directory` that have only Secrets and ConfigMaps, of which the samples name one."""
-    kinds = ("Secret", "ConfigMap")
-    specs = json.dumps([meta.spec(obj) for obj in samples])
-    found = []
-    for path in repository.find_mentions(kinds):
-        objects = [item.obj for item in repository.read_objects(path)] if path.parent == directory else []
-        if all(obj["kind"] in kinds for obj in objects) and any(f'"{meta.name(obj)}"' in specs for obj in objects):
-            found.append(path)
-    return found
+def read_samples(path: Path) -> list[Manifest]:
+    """Return the objects of a file or directory of samples. Raises UserError or OSError."""
+    return (rendering.render if path.is_dir() else rendering.read_file)(path)
 
 
 def build_scenario(
@@ -150,7 +172,7 @@ def build_scenario(
     `installed` holds the objects of the setup. Raises UserError or OSError.
     """
     crds = [obj for obj in installed if obj["kind"] == CRD]
-    files = [(rendering.render if path.is_dir() else rendering.read_file)(path) for path in paths]
+    files = list(map(read_samples, paths))
     if unknown := sorted({item.obj["kind"] for file in files for item in file if not find_scope(item.obj, crds)}):
         notes.append(f"Samples are left out, because these kinds have no CRD: {', '.join(unknown)}.")
     items = [item for file in files for item in file if find_scope(item.obj, crds)]
@@ -289,7 +311,7 @@ def _select_valid(
             rejected.append(f"{where}: {name} is invalid: {problem}")
         else:
             valid.append((where, completed))
-            notes.append(f"{name} gets generated values for its required fields, because it is invalid: {problem}.")
+            notes.append(f"{name} gets generated values, because it is invalid: {problem}.")
     return valid
 
 

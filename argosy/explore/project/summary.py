@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from argosy.explore import rendering
@@ -14,6 +14,7 @@ from argosy.explore.project.installation import find_container
 from argosy.explore.project.layouts import PYPROJECT
 from argosy.explore.scenario import CRD
 from argosy.objects import meta
+from argosy.objects.types import JsonObject
 
 MAX_LISTED: Final = 6
 
@@ -30,7 +31,6 @@ def format_summary(project: Project) -> str:
     variables = [each["name"] for each in container.get("env", ())]
     for source in container.get("envFrom") or ():
         variables += [f"all of {source[key]['name']}" for key in ("configMapRef", "secretRef") if key in source]
-    scenario = config.scenario or _join(config.samples or ["generated samples"])
     rows = {
         "Manifests": _join(path + _describe_source(project, path) for path in config.manifests or ()),
         "CRDs": _join(crd["names"]["kind"] for crd in crds),
@@ -42,13 +42,35 @@ def format_summary(project: Project) -> str:
         "Identity": f"service account {settings.service_account}" if settings.service_account else "administrator",
         "Webhooks": _join(hooks),
         "Network": "only the cluster; --network host lifts that" if settings.is_offline else "this machine's",
-        "Scenario": f"{scenario}, in namespace {config.namespace}",
+        "Scenario": _describe_scenario(project),
         "Steps": _join(map(str, settings.actions)),
         "Tests": _join(os.path.relpath(test, project.root) for test in project.tests),
     }
-    lines = [f"  {name:<12} {text}" for name, text in rows.items() if text]
+    if project.awaits_crds:
+        rows["CRDs"] = "none in the repository, so the operator is started once to see which it creates"
+        rows["Scenario"] = "samples of those CRDs"
+    lines = _format_rows(rows)
     unused = ["Pass one of the tests with --scenario to use it."] * bool(project.tests and not config.scenario)
     return "\n".join([f"Project {project.root.resolve().name}:", *lines, *project.notes, *unused])
+
+
+def format_own_crds(project: Project, crds: Iterable[JsonObject], first_note: int) -> str:
+    """Return the lines that the summary lacked before the operator had created its CRDs."""
+    rows = {
+        "CRDs": _join(crd["spec"]["names"]["kind"] for crd in crds),
+        "Scenario": _describe_scenario(project),
+        "Steps": _join(map(str, project.settings.actions)),
+    }
+    return "\n".join([*_format_rows(rows), *project.notes[first_note:]])
+
+
+def _format_rows(rows: Mapping[str, str | None]) -> list[str]:
+    return [f"  {name:<12} {text}" for name, text in rows.items() if text]
+
+
+def _describe_scenario(project: Project) -> str:
+    config = project.config
+    return f"{config.scenario or _join(config.samples or ['generated samples'])}, in namespace {config.namespace}"
 
 
 def _describe_source(project: Project, path: str) -> str:

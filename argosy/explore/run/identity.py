@@ -62,6 +62,13 @@ async def build_variables(world: World, pod: JsonObject) -> dict[str, str]:
     return {"HOSTNAME": meta.name(pod)} | {name: value for name, value in variables if name not in _OF_THE_IMAGE}
 
 
+def build_api_variables(port: int) -> dict[str, str]:
+    """Return the variables that every pod has for the Service `kubernetes`, for an API server on a local port."""
+    spec = {"clusterIP": LOOPBACK, "ports": [{"name": "https", "port": port}]}
+    variables = environment.service_variables([{"metadata": {"name": "kubernetes"}, "spec": spec}])
+    return {name.replace(f"_{port}_", "_443_"): value for name, value in variables.items()}
+
+
 def build_files(world: World, pod: JsonObject, account: str, tls: Mapping[str, bytes]) -> dict[str, bytes | None]:
     """Return the files of the container's volumes by path, with None for a directory.
 

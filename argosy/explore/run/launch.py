@@ -8,7 +8,6 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from argosy.deploy.spec.topology import LOOPBACK
 from argosy.explore.arguments import build_shell_command
 from argosy.explore.run import identity, pod_root, webhooks
 from argosy.explore.run.actions import send_objects
@@ -37,12 +36,13 @@ async def add_operator(world: World, settings: Settings, command: str) -> Progra
             raise SetupError(f"the setup fails: {problem}")
     pod_files = f"{directory}/pod"
     _write_files(pod_files, files)
-    arguments = [expand_variables(word, variables) for word in settings.arguments]
+    service = identity.build_api_variables(world.sandbox.port) if settings.is_in_cluster else {}
+    arguments = [expand_variables(word, variables | service) for word in settings.arguments]
     prefix = []
     if settings.is_in_cluster:
         os.makedirs(f"{directory}/root", exist_ok=True)
         prefix = [sys.executable, "-I", "-S", pod_root.__file__, pod_files, f"{directory}/root", "/usr/bin/env"]
-        prefix += [f"KUBERNETES_SERVICE_HOST={LOOPBACK}", f"KUBERNETES_SERVICE_PORT={world.sandbox.port}"]
+        prefix += [f"{name}={value}" for name, value in service.items()]
     else:
         arguments = [_relocate(word, files, pod_files) for word in arguments]
         variables = {name: _relocate(value, files, pod_files) for name, value in variables.items()}

@@ -22,7 +22,7 @@ from argosy.explore.settings import SetupError
 from argosy.objects import meta
 from argosy.recording.text_redaction import redact_text
 
-_IN_CLUSTER: Final = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")
+_IN_CLUSTER: Final = re.compile(r"KUBERNETES_(SERVICE_HOST|SERVICE_PORT(_HTTPS)?|PORT(_\d+_TCP\w*)?)")
 """The variables that would send a program to the cluster in which a CI job runs."""
 MAX_LOGGED_ERRORS: Final = 30
 MAX_ERROR_CHARS: Final = 700
@@ -81,7 +81,7 @@ class World:
             "KUBECACHEDIR": f"{scratch}/kube",
             "PYTHONUNBUFFERED": "1",
         }
-        return {name: value for name, value in base.items() if name not in _IN_CLUSTER} | own
+        return {name: value for name, value in base.items() if not _IN_CLUSTER.fullmatch(name)} | own
 
     def add_operator(
         self,

@@ -7,9 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy.explore.project import own_crds
 from argosy.explore.project.configuration import Configuration
 from argosy.explore.project.host import can_create_namespaces
-from argosy.explore.project.inference import infer
+from argosy.explore.project.inference import add_own_crds, infer
+from argosy.explore.rendering import render
+from argosy.explore.settings import SetupError
 
 
 @pytest.fixture
@@ -49,6 +52,40 @@ def test_a_chart_is_rendered_with_its_optional_crds(project: Path) -> None:
     (project / "chart/templates/all.yaml").write_text("{{ if .Values.installCRDs }}\n" + objects + "{{ end }}")
     settings = infer(project, Configuration()).settings
     assert (settings.operator, settings.service_account) == ("python manager.py", "default/controller-manager")
+
+
+def test_a_chart_is_rendered_with_only_its_local_dependencies(tmp_path: Path) -> None:
+    listed = "[{name: lib, version: 1.0.0, repository: 'file://../lib'}, {name: db, repository: 'oci://db.invalid'}]"
+    files = {
+        "app/Chart.yaml": f"{{apiVersion: v2, name: app, version: 1.0.0, dependencies: {listed}}}",
+        "app/templates/all.yaml": '{apiVersion: v1, kind: Secret, metadata: {name: {{ include "lib.name" . }} }}',
+        "lib/Chart.yaml": "{apiVersion: v2, name: lib, version: 1.0.0, type: library}",
+        "lib/templates/_name.tpl": '{{ define "lib.name" }}shared{{ end }}',
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    assert [item.obj["metadata"]["name"] for item in render(tmp_path / "app")] == ["shared"]
+    assert sorted(path.name for path in (tmp_path / "app").iterdir()) == ["Chart.yaml", "templates"]
+    shutil.rmtree(tmp_path / "lib")
+    with pytest.raises(SetupError, match="If it needs lib, db, run `helm dependency build"):
+        render(tmp_path / "app")
+
+
+def test_the_crds_are_learned_from_an_operator_that_has_the_variables_of_a_pod(project: Path) -> None:
+    objects = project / "config/default/objects.yaml"
+    crd, others = objects.read_text().split("---\n", 1)
+    objects.write_text(others)
+    (project / "chainsaw-test.yaml").unlink()
+    (project / "manager.py").write_text(
+        "import os, signal, subprocess\n"
+        "assert os.environ['KUBERNETES_PORT'] == os.environ['KUBERNETES_PORT_443_TCP'] == 'tcp://127.0.0.1:443'\n"
+        f"subprocess.run(['kubectl', 'create', '-f-'], input={crd.encode()!r}, check=True)\n"
+        "signal.pause()\n"
+    )
+    inferred = infer(project, Configuration(nodes=1))
+    add_own_crds(inferred, own_crds.discover(inferred.settings))
+    assert inferred.config.samples == ["config/samples/app.yaml"]
 
 
 @pytest.mark.soak

@@ -6,10 +6,15 @@ import pytest
 
 from argosy.base.errors import UserError
 from argosy.explore.arguments import select_arguments
-from argosy.explore.project import inference
-from argosy.explore.project.commands import find_command, read_invocation
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.trace import Trace
+from argosy.explore.learning import require_trace
+from argosy.explore.project import inference, sample_values
+from argosy.explore.project.commands import BUILT_PROGRAM, Invocation, find_command, read_invocation
 from argosy.explore.project.configuration import FIELDS, Configuration, format_configuration, read_configuration
 from argosy.explore.project.repository import Repository
+from argosy.explore.run.job import Outcome
+from argosy.explore.settings import Settings
 
 CRD = """
 apiVersion: apiextensions.k8s.io/v1beta1
@@ -114,6 +119,8 @@ def test_the_reference_describes_every_setting() -> None:
         ({"args": ["--leader-elect"]}, "make run", ""),
         ({"args": ["--leader-elect"]}, './op "$@" | tee log', "--leader-elect"),
         ({"command": ["sh", "-c", "cd / && exec python -u -m op --in $NS"]}, "python -m op", "--in $(NS)"),
+        ({"command": ["tini", "-g", "--", "/op", "-v"]}, "bin/manager", "-v"),
+        ({"command": ["/bin/dlv", "--listen=:1", "exec", "/op", "--", "-v"]}, "bin/manager", "-v"),
         ({"command": ["kopf", "run", "-n", "a", "-m", "op", "-v"]}, "kopf run -A op.py", "-v"),
     ],
 )
@@ -167,7 +174,8 @@ def test_a_go_manager_is_found_under_any_name(tmp_path: Path, monkeypatch: pytes
     for name, text in {"go.mod": "", "cmd/cli/main.go": "", "cmd/ship/main.go": "ctrl.NewManager(config)"}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    assert find_command(Repository(tmp_path), [], "").build == "go build -o argosy-results/bin/operator ./cmd/ship"
+    command = find_command(Repository(tmp_path), Invocation([], []), "")
+    assert command.build == "go build -o argosy-results/bin/operator ./cmd/ship"
 
 
 @pytest.mark.parametrize("name", ["operator.py", "secrets.py", "queue/__init__.py", "secrets/login.txt"])
@@ -288,3 +296,114 @@ def test_a_reference_to_an_absent_object_is_redirected_and_not_changed(root: Pat
     created, changed, *_ = inference.infer(root, Configuration()).settings.actions
     assert created.objects[1][1]["spec"] == {"app": {"name": "web-sample"}}
     assert changed.name == "a change of spec.text.title"
+
+
+def cobra(function: str, use: str, body: str = "") -> str:
+    run = f"\t\tRun: func() {{\n\t\t\t{body}\n\t\t}},\n" if body else ""
+    return f'func {function}() {{\n\tcmd := &cobra.Command{{\n\t\tUse: "{use}",\n{run}\t}}\n}}\n'
+
+
+@pytest.mark.parametrize(
+    ("root_body", "arguments", "subcommand"),
+    [("", [], " sail"), ("", ["-v"], " sail"), ("", ["dock"], ""), ("", ["-v", "sail"], ""), ("sail()", [], "")],
+)
+def test_a_go_manager_is_found_through_imports_with_its_subcommand(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, root_body: str, arguments: list[str], subcommand: str
+) -> None:
+    monkeypatch.setattr("shutil.which", lambda name: name == "go")
+    files = {
+        "go.mod": "module example.com/ship",
+        "cmd/cli/main.go": 'import "example.com/ship/pkg/util"',
+        "cmd/ship/main.go": 'import "example.com/ship/pkg/app"',
+        "pkg/app/root.go": 'import "example.com/ship/pkg/sail"\n' + cobra("New", "ship [command]", root_body),
+        "pkg/app/run.go": cobra("newRun", "run", "migrate()"),
+        "pkg/sail/sail.go": cobra("NewSail", "sail", "ctrl.NewManager(config)"),
+    }
+    write(tmp_path, files)
+    command = find_command(Repository(tmp_path), Invocation([], arguments), "")
+    assert command == (f"{BUILT_PROGRAM}{subcommand}", f"go build -o {BUILT_PROGRAM} ./cmd/ship")
+
+
+def test_the_dockerfile_of_a_debugger_is_not_used(tmp_path: Path) -> None:
+    write(tmp_path, {"Dockerfile.debug": 'CMD ["/op", "--wait"]', "Dockerfile.in": 'CMD ["/op", "-v"]'})
+    assert read_invocation(Repository(tmp_path), {}).arguments == ["-v"]
+
+
+@pytest.mark.parametrize("other", [["contrib/bridge.py"], ["bridge/main.py", "bridge/requirements.txt"]])
+def test_the_handlers_of_another_program_are_not_loaded(root: Path, other: list[str]) -> None:
+    write(root, dict.fromkeys(["src/a.py", "lib/b.py", *other], "@kopf.on.create('apps')") | {"Dockerfile": ""})
+    assert inference.infer(root, Configuration()).settings.operator == "kopf run lib/b.py src/a.py"
+
+
+@pytest.mark.parametrize(
+    ("field", "is_needed"),
+    [
+        ("leader: {selector: {matchLabels: {app: db}}}", True),
+        ("target: {kind: Deployment, name: db}", True),
+        ("deploymentName: db", True),
+        ("selector: {app: other}", False),
+        ("database: db", False),
+        ("podAntiAffinity: {labelSelector: {matchLabels: {app: db}}}", False),
+    ],
+)
+def test_a_sample_gets_the_workload_beside_it_that_it_refers_to(root: Path, field: str, is_needed: bool) -> None:
+    workload = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: db}\n"
+    workload += "spec: {template: {metadata: {labels: {app: db}}}}"
+    write(root, {"examples/db.yaml": workload, "examples/db2.yaml": workload})
+    write(root, {"examples/the-simple-one.yaml": APP.replace("login: admin", field)})
+    project = inference.infer(root, Configuration())
+    assert project.config.samples == ["examples/db.yaml"] * is_needed + ["examples/the-simple-one.yaml"]
+    assert len(project.list_installed("Deployment")) == 1 + is_needed
+
+
+def test_a_valid_example_is_preferred_to_a_fragment(root: Path) -> None:
+    write(
+        root,
+        {"deploy/crds/app.yaml": require_size(CRD), "examples/x/all.yaml": APP.replace("replicas: 1", "size: 5")},
+    )
+    assert inference.infer(root, Configuration()).config.samples == ["examples/x/all.yaml"]
+
+
+def test_a_variable_in_a_sample_is_filled_in_if_it_is_invalid() -> None:
+    schema = {"type": "object", "properties": {"until": {"type": "string", "format": "date-time"}}}
+    schema["properties"] |= {"size": {"type": "integer"}, "script": {"type": "string"}}
+    completed = sample_values.complete({"until": "$END", "size": "<size>", "script": "$HOME"}, schema)
+    assert completed == {"until": "2030-01-01T00:00:00Z", "size": 1, "script": "$HOME"}
+
+
+def test_a_generated_reference_has_a_kind_that_exists(root: Path) -> None:
+    fields = "{apiVersion: {type: string}, kind: {type: string}}"
+    spec = f"{{required: [ref], properties: {{ref: {{required: [apiVersion, kind], properties: {fields}}}}}}}"
+    crd = define("Timer").replace(
+        "names:", f"validation: {{openAPIV3Schema: {{properties: {{spec: {spec}}}}}}}, names:"
+    )
+    write(root, {"deploy/crds/timer.yaml": crd})
+    objects = inference.infer(root, Configuration()).settings.actions[0].objects
+    assert objects[-1][1]["spec"] == {"ref": {"apiVersion": "v1", "kind": "ConfigMap"}}
+
+
+def test_the_scenario_waits_for_the_crds_that_the_operator_may_create(root: Path) -> None:
+    crds = inference.infer(root, Configuration()).list_installed("CustomResourceDefinition")
+    expected = inference.infer(root, Configuration()).settings.actions
+    write(root, {"deploy/crds/app.yaml": "", "src/handlers.py": "api.create_custom_resource_definition(crd)"})
+    project = inference.infer(root, Configuration())
+    assert (project.awaits_crds, project.settings.actions) == (True, [])
+    inference.add_own_crds(project, crds)
+    assert (project.awaits_crds, project.settings.actions) == (False, expected)
+    assert not project.list_installed("CustomResourceDefinition")
+
+
+@pytest.mark.parametrize(
+    ("line", "has_pod", "remedy"),
+    [
+        ("panic: no such flag", False, "crashes before it sends a request"),
+        ("panic: unable to load in-cluster configuration", False, "add its Deployment to `manifests`"),
+        ("Usage: op [command]", True, "Check that `op` starts"),
+    ],
+)
+def test_the_remedy_for_an_early_exit_fits_its_cause(line: str, has_pod: bool, remedy: str) -> None:
+    outcome = Outcome(Failure("exit", 0, [], "the operator exits with code 2", [line]), trace=Trace())
+    with pytest.raises(UserError, match=remedy):
+        require_trace(
+            outcome, "fails", Settings(actions=[], operator="op", directory="/", workload={} if has_pod else None)
+        )
