@@ -9,7 +9,7 @@ from argosy.base.verdict import Doubt
 from argosy.explore.core.trace import Trace, is_bookkeeping
 from argosy.objects import meta
 
-INTERRUPTED: Final = Doubt("The exploration was interrupted.", "Let it finish, or set a budget.")
+INTERRUPTED: Final = Doubt("The exploration was interrupted.", "Let it finish, or resume it with a shorter budget.")
 
 
 def find_scenario_doubts(traces: Sequence[Trace], *, is_test: bool) -> list[Doubt]:
