@@ -72,7 +72,7 @@ class Stall:
 
 
 class Api:
-    """Sends GETs with a token, each thread on its own connection."""
+    """Sends GETs with a token."""
 
     def __init__(self, cluster: Cluster) -> None:
         cluster.kubectl("create", "serviceaccount", "bench")
@@ -81,15 +81,17 @@ class Api:
         )
         self._token = cluster.kubectl("create", "token", "bench", "--duration=4h").strip()
         server = yaml.safe_load(cluster.kubeconfig.read_text())["clusters"][0]["cluster"]["server"]
-        self._address, self._own = server.removeprefix("https://"), threading.local()
+        self._address = server.removeprefix("https://")
 
     def get(self, path: str, accept: str = "application/json") -> bytes:
-        """Return a response's body. Raises OSError unless its status is 200."""
-        if not hasattr(self._own, "connection"):
-            self._own.connection = http.client.HTTPSConnection(
-                self._address, context=insecure_tls_context(), timeout=STEP_TIMEOUT_S
-            )
-        connection = self._own.connection
+        """Return a response's body, over a new connection. Raises OSError unless its status is 200."""
+        with contextlib.closing(self._connect()) as connection:
+            return self._get(connection, path, accept)
+
+    def _connect(self) -> http.client.HTTPSConnection:
+        return http.client.HTTPSConnection(self._address, context=insecure_tls_context(), timeout=STEP_TIMEOUT_S)
+
+    def _get(self, connection: http.client.HTTPSConnection, path: str, accept: str) -> bytes:
         try:
             connection.request("GET", path, headers={"Authorization": f"Bearer {self._token}", "Accept": accept})
             response = connection.getresponse()
@@ -104,11 +106,12 @@ class Api:
     def worst_latency_s(self, stop: threading.Event) -> float:
         """Send small GETs until `stop` is set, and return the longest time until one succeeded, with its retries."""
         worst_s, begun_s = 0.0, None
-        while not stop.wait(GET_INTERVAL_S):
-            begun_s = begun_s or time.monotonic()
-            with contextlib.suppress(OSError):
-                self.get("/api/v1/namespaces/default")
-                worst_s, begun_s = max(worst_s, time.monotonic() - begun_s), None
+        with contextlib.closing(self._connect()) as connection:
+            while not stop.wait(GET_INTERVAL_S):
+                begun_s = begun_s or time.monotonic()
+                with contextlib.suppress(OSError):
+                    self._get(connection, "/api/v1/namespaces/default", "application/json")
+                    worst_s, begun_s = max(worst_s, time.monotonic() - begun_s), None
         return max(worst_s, time.monotonic() - begun_s if begun_s else 0.0)
 
 
