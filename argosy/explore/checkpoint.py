@@ -26,7 +26,16 @@ from argosy.files import atomic_file
 
 FORMAT: Final = 1
 MAX_DIRECTORIES: Final = 2000
-_MAY_DIFFER: Final = ("budget_s", "jobs", "results_dir", "checkpoint_dir", "resumes", "min_coverage", "accepted")
+_MAY_DIFFER: Final = (
+    "budget_s",
+    "timeout_s",
+    "jobs",
+    "results_dir",
+    "checkpoint_dir",
+    "resumes",
+    "min_coverage",
+    "accepted",
+)
 _VERSION: Final = "Argosy's version"
 _SOURCES: Final = (".py", ".go", ".mod", ".rs", ".java", ".kt", ".cs", ".js", ".ts", ".rb", ".sh")
 _NOT_SOURCES: Final = ("vendor", "node_modules", "site-packages", "target", "__pycache__")

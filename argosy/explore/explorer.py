@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import os
 from typing import Final
 
@@ -22,6 +23,14 @@ from argosy.host import RealClock
 
 MIN_PATIENCE_S: Final = 10.0
 PROGRESS_INTERVAL_S: Final = 0.5
+MIN_OVERTIME_S: Final = 120.0
+OVERTIME_PATIENCES: Final = 3
+"""After the budget, a failing run and its replays may wait out the patience this often."""
+TIMED_OUT: Final = Doubt("The timeout ended the exploration.", "Raise --timeout, lower --budget, or resume it.")
+OVERDUE: Final = Doubt(
+    "Some points were stopped, because they were still running long after the budget had ended.",
+    "Resume the exploration. If the machine is busy, lower --jobs.",
+)
 
 
 class Listener:
@@ -83,7 +92,10 @@ class _Exploration:
         self._began_s = RealClock.monotonic()
         self._learning = Learning(pool, settings, self._note)
         self.tasks = asyncio.TaskGroup()
-        self._budget_began_s = 0.0
+        self._learning_s = 0.0
+        """How long the clean runs took."""
+        self._budget_ends_s = math.inf
+        self._deadline_s = self._began_s + (settings.timeout_s or math.inf)
         self._owed: set[Point] = set()
         """The points that run whatever the budget."""
         self._provisional: set[Point] = set()
@@ -97,18 +109,33 @@ class _Exploration:
         self._listener.on_note(text)
 
     async def run(self, replay: Point | None, plan_only: bool) -> None:
+        try:
+            async with asyncio.timeout(self._settings.timeout_s or None) as limit:
+                await self._explore(replay, plan_only)
+        except TimeoutError:
+            if not limit.expired():
+                raise
+            if plan_only:
+                raise SetupError("the clean runs did not finish in time; raise --timeout") from None
+            self._report.time_doubt = TIMED_OUT
+            self._update_totals()
+
+    async def _explore(self, replay: Point | None, plan_only: bool) -> None:
         settings = self._settings
         if settings.results_dir and not replay and not plan_only:
             self._inputs = checkpoint.digest_inputs(settings)
         resumes = settings.resumes and self._inputs
         saved = checkpoint.load(checkpoint.locate(settings), self._inputs) if resumes else None
         await self._learning.choose_samples()
+        began_s = RealClock.monotonic()
         await self._learning.learn()
+        self._learning_s = RealClock.monotonic() - began_s
         if saved is not None:
             self._restore(saved)
         elif resumes:
             self._note("There is no checkpoint to resume from, so the exploration starts from the beginning.")
         self._plan(replay)
+        self._start_budget()
         if plan_only:
             return
         try:
@@ -135,8 +162,11 @@ class _Exploration:
             if has_changed:
                 testing.cancel()
                 await asyncio.wait([testing])
-                self._reopen_points(keeps_passes=self._learning.job.settings.settle_s == settle_s)
+                keeps_passes = self._learning.job.settings.settle_s == settle_s
+                self._reopen_points(keeps_passes=keeps_passes)
                 self._plan(replay)
+                if not keeps_passes:
+                    self._start_budget()
                 testing = self.tasks.create_task(self._test_points())
             self._is_baseline_final = True
         await testing
@@ -144,18 +174,21 @@ class _Exploration:
     def _reopen_points(self, *, keeps_passes: bool) -> None:
         """Have the points that ran against a premature baseline tested again. Findings stay until then."""
         report = self._report
-        self._owed = {point for point in self._provisional if report.results.get(point) != "passed"}
-        reopened = self._owed if keeps_passes else self._provisional
+        open_points = {point for point in self._provisional if report.results.get(point) != "passed"}
+        self._owed = {point for point in open_points if report.results.get(point) != "not reached"}
+        reopened = open_points if keeps_passes else self._provisional
         for point in reopened.intersection(report.results):
             report.results[point] = "outdated"
         for finding in report.findings:
             finding.is_outdated |= finding.point in reopened
             finding.similar = [point for point in finding.similar if point not in reopened]
         report.runs_without_fault.clear()
-        self._note("The expected results have changed. Suspicious points are tested again first, with a new budget.")
+        report.time_doubt = None
+        budget = "" if keeps_passes or not self._settings.budget_s else ", with a new budget"
+        self._note(f"The expected results have changed. Suspicious points are tested again first{budget}.")
 
     def _plan(self, replay: Point | None) -> None:
-        """Fill the report with the points to test, and start the budget."""
+        """Fill the report with the points to test."""
         baseline = self._learning.baseline
         report = self._report
         settings = self._settings
@@ -167,13 +200,24 @@ class _Exploration:
         report.points = list(dict.fromkeys([*planned, *found, *sorted(self._owed, key=str)]))
         report.steps = [str(step) for step in baseline.steps]
         report.scenario_doubts = self._learning.find_doubts()
-        report.kinds = list_kinds(baseline.traces[0])
+        report.kinds = list_kinds(baseline.traces[0], self._learning.handling)
+        report.is_operator_idle = self._learning.handling.is_idle
         report.varying_fields = baseline.list_varying_fields()
         report.patience_s = settings.patience_s or PATIENCE_S
         if settings.budget_s and not settings.patience_s and "kopf" not in baseline.traces[0].user_agent:
             report.patience_s = min(PATIENCE_S, max(MIN_PATIENCE_S, settings.budget_s / 3))
-        self._budget_began_s = RealClock.monotonic()
         self._listener.on_plan(report)
+
+    @property
+    def _overtime_s(self) -> float:
+        """How long the points that have begun may go on after the budget has ended."""
+        return max(MIN_OVERTIME_S, OVERTIME_PATIENCES * self._report.patience_s + self._learning_s)
+
+    def _start_budget(self) -> None:
+        """Set when the last point may start. That leaves it up to a third of the time until the timeout."""
+        now_s = RealClock.monotonic()
+        reserve_s = min(self._overtime_s, (self._deadline_s - now_s) / 3)
+        self._budget_ends_s = min(now_s + (self._settings.budget_s or math.inf), self._deadline_s - reserve_s)
 
     async def _test_points(self) -> None:
         report = self._report
@@ -183,14 +227,22 @@ class _Exploration:
         trials = Trials(self._pool, self._learning, report, self.tasks, self._note)
         try:
             async with asyncio.TaskGroup() as group:
-                for point in waiting:
-                    group.create_task(trials.test(point, self._admit))
+                tasks = [group.create_task(trials.test(point, self._admit)) for point in waiting]
+                if self._settings.budget_s and tasks[1:]:
+                    await self._stop_overdue(tasks[1:])
         finally:
             trials.close()
 
+    async def _stop_overdue(self, tasks: list[asyncio.Task[None]]) -> None:
+        """Wait for points, and cancel those that outlast the overtime, as with an operator in a busy loop."""
+        left_s = max(0.0, self._budget_ends_s - RealClock.monotonic()) + self._overtime_s
+        for task in (await asyncio.wait(tasks, timeout=left_s))[1]:
+            task.cancel()
+            self._report.time_doubt = OVERDUE
+
     def _admit(self, point: Point) -> bool:
         """Return whether the budget lets a point start now."""
-        if 0 < self._settings.budget_s < RealClock.monotonic() - self._budget_began_s and point not in self._owed:
+        if RealClock.monotonic() > self._budget_ends_s and point not in self._owed:
             return False
         self._provisional.add(point)
         return True

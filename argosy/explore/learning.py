@@ -19,6 +19,7 @@ from argosy.explore.core.checks.kopf_handlers import find_abandoned_handlers
 from argosy.explore.core.checks.planning import plan_checks
 from argosy.explore.core.doubts import find_scenario_doubts
 from argosy.explore.core.findings import Failure
+from argosy.explore.core.handling import Handling, assess, find_uneven_handling
 from argosy.explore.core.planning import plan_points
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import READS, Trace
@@ -42,6 +43,7 @@ class Learning:
     """
 
     baseline: Baseline
+    handling: Handling
 
     def __init__(self, pool: Pool, settings: Settings, note: Callable[[str], None]) -> None:
         self._pool = pool
@@ -99,8 +101,10 @@ class Learning:
         for index, step in enumerate(first.steps[:MAX_DESCRIBED_STEPS]):
             if work := describe_work(first, index):
                 self._note(f"In step {index} ({step}), the operator {work}.")
-        for doubt in find_clean_doubts(self.baseline):
+        for doubt in (*find_clean_doubts(self.baseline), *self.handling.doubts):
             self._note(doubt.reason)
+        for text in self.handling.unhandled.values():
+            self._note(text)
 
     @property
     def _has_assertions(self) -> bool:
@@ -117,7 +121,9 @@ class Learning:
         ]
         if checks and find_scenario_doubts(self.baseline.traces, is_test=not settings.operator):
             return checks  # They say why the operator does nothing, and every other point would pass.
-        checks += plan_checks(self.baseline, has_upgrade=bool(settings.upgrade_from))
+        futile = self.handling.hindered.intersection(self.handling.unhandled)
+        others = plan_checks(self.baseline, has_upgrade=bool(settings.upgrade_from))
+        checks += [point for point in others if point.check != "spec" or point.resource not in futile]
         points = plan_points(self.baseline, checks, has_scripts=any(action.command for action in settings.actions))
         return [point for point in points if point.is_selected(settings.faults)]
 
@@ -131,7 +137,7 @@ class Learning:
             return doubts
         if self.job.settings.directory:  # Only a project's samples are known to be meant to work.
             doubts += find_abandoned_handlers(self.baseline.traces[-1])
-        return doubts + find_clean_doubts(self.baseline)
+        return doubts + find_clean_doubts(self.baseline) + self.handling.doubts + find_uneven_handling(self.baseline)
 
     async def run(
         self,
@@ -223,6 +229,11 @@ class Learning:
                 f"the clean runs disagree: {problem}. Make the scenario repeatable, raise --settle if the operator "
                 "was not finished, or exclude a kind with --ignore"
             )
+        settings = self.job.settings
+        # A script or a test can check what the cluster does not show.
+        is_checked = self._has_assertions or any(action.command for action in settings.actions)
+        is_project = bool(settings.directory)
+        self.handling = Handling() if is_checked else assess(self.baseline, settings.workload, is_project=is_project)
         path = f"{self._pool.directory}/baseline-{self._runs}.json"
         Path(path).write_bytes(msgspec.json.encode(traces))
         self.job = replace(self.job, baseline_file=path)

@@ -121,6 +121,8 @@ class Settings(Struct, kw_only=True):
     patience_s: float = 0.0
     """How long a difference must last to be final, or 0 for the default."""
     budget_s: float = 0.0
+    timeout_s: float = 0.0
+    """How long the whole exploration may take, or 0 for no limit."""
     jobs: int = 0
     results_dir: str = ""
     checkpoint_dir: str = ""

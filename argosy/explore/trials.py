@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from argosy.explore.core.coverage import Result
 from argosy.explore.core.findings import EFFECTS, Failure, Finding, find_group, have_same_cause, subtract
 from argosy.explore.core.identity import identify, merge_ids
+from argosy.explore.core.overview import is_vacuous
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report
 from argosy.explore.core.trace import Ref
@@ -76,6 +77,9 @@ class Trials:
                     self._note_failure_without_fault(outcome.failure)
                     outcome = again
             if outcome is not None:
+                is_idle = self._report.is_operator_idle or is_vacuous(point, self._report.kinds)
+                if is_idle and not outcome.has_effect and not outcome.failure:
+                    outcome = replace(outcome, is_tested=False, has_effect=None)
                 if outcome.has_effect is not None:
                     self._report.effects[point] = outcome.has_effect
                 self._store(point, await self._judge(point, outcome, early_replays))

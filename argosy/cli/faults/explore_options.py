@@ -13,7 +13,7 @@ FLAG_HEADINGS: Final = {
     "Project options": "--dry-run --save",
     "Scenario options": "--operator --upgrade-from --scenario --setup --service-account --nodes --network "
     "--disable-controller --kubernetes-version --feature-gates",
-    "Exploration options": "--quick --budget --jobs --fault --ignore --patience --settle --replay --list",
+    "Exploration options": "--quick --budget --timeout --jobs --fault --ignore --patience --settle --replay --list",
     "CI options": "--min-coverage --accept --shard --resume",
     "Output options": "--results --junit --json --help",
 }
@@ -62,6 +62,9 @@ class Options:
         typer.Option("--quick", help="Inject no API faults: only check the clean run, each field and a restart."),
     ] = False
     budget: Annotated[str, _option("DURATION", "Start no further fault points after this time, such as 5m.")] = ""
+    timeout: Annotated[
+        str, _option("DURATION", "End the whole command after this time, and report what was found so far.")
+    ] = ""
     jobs: Annotated[
         int,
         _option(

@@ -24,6 +24,7 @@ from argosy.explore.project.configuration import FILE_NAME, MAX_NODES, NETWORKS,
 from argosy.explore.project.host import require_namespaces
 from argosy.explore.project.summary import format_own_crds, format_summary
 from argosy.explore.settings import NODES, SETTLE_S, Settings
+from argosy.host import RealClock
 
 MAX_JOBS: Final = 256
 BUILD_TIMEOUT_S: Final = 3600.0
@@ -58,6 +59,7 @@ def read_settings(options: Options) -> Settings:
 
 
 def _read_project(options: Options, flags: Configuration) -> Settings:
+    began_s = RealClock.monotonic()
     root = Path(options.directory or ".")
     if not root.is_dir():
         raise ValueError(f"{root} is not a directory; pass the root of the operator's repository")
@@ -83,15 +85,22 @@ def _read_project(options: Options, flags: Configuration) -> Settings:
         print(f"Saved {root / FILE_NAME}, which `argosy explore` now uses for this directory.", file=stream)
     elif config.build and not options.dry_run:
         print("Building the operator.", file=stream, flush=True)
-        rendering.run_tool(["sh", "-c", config.build], "build the operator", root, BUILD_TIMEOUT_S)
+        limit_s = _deduct_time(settings, began_s).timeout_s or BUILD_TIMEOUT_S
+        rendering.run_tool(["sh", "-c", config.build], "build the operator", root, limit_s)
     if project.awaits_crds and not options.save and not options.dry_run:
         print("Starting the operator to see which CRDs it creates.", file=stream, flush=True)
-        crds = own_crds.discover(settings)
+        crds = own_crds.discover(_deduct_time(settings, began_s))
         first_note = len(project.notes)
         inference.add_own_crds(project, crds)
         print(format_own_crds(project, crds, first_note), file=stream, flush=True)
         settings = _add_limits(project.settings, config, options)
-    return settings
+    return _deduct_time(settings, began_s)
+
+
+def _deduct_time(settings: Settings, began_s: float) -> Settings:
+    """Return the settings with what is left of the timeout. That is never 0, which means no limit."""
+    left_s = round(settings.timeout_s - (RealClock.monotonic() - began_s), 1)
+    return replace(settings, timeout_s=max(0.1, left_s)) if settings.timeout_s else settings
 
 
 def _select_version(config: Configuration) -> None:
@@ -121,6 +130,7 @@ def _read_flags(options: Options) -> Configuration:
         faults=[*(FIRST_PHASE if options.quick else ()), *(options.fault or ())] or None,
         ignore=options.ignore,
         budget=options.budget or None,
+        timeout=options.timeout or None,
         patience=options.patience or None,
         settle=options.settle or None,
         min_coverage=parse_coverage(options.min_coverage, "--min-coverage") if options.min_coverage else None,
@@ -145,6 +155,7 @@ def _add_limits(settings: Settings, config: Configuration, options: Options) -> 
         settle_s=_parse_positive_duration(config.settle, "--settle") or SETTLE_S,
         patience_s=_parse_positive_duration(config.patience, "--patience"),
         budget_s=_parse_positive_duration(config.budget, "--budget"),
+        timeout_s=_parse_positive_duration(config.timeout, "--timeout"),
         jobs=options.jobs,
         min_coverage=parse_coverage("" if config.min_coverage is None else f"{config.min_coverage:g}", "minCoverage"),
         accepted={

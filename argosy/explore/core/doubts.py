@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.base.verdict import Doubt
-from argosy.explore.core.trace import Trace, is_bookkeeping
+from argosy.explore.core.trace import Call, Trace, is_bookkeeping
 from argosy.objects import meta
 
 INTERRUPTED: Final = Doubt("The exploration was interrupted.", "Let it finish, or resume it with a shorter budget.")
@@ -14,7 +14,7 @@ INTERRUPTED: Final = Doubt("The exploration was interrupted.", "Let it finish, o
 
 def find_scenario_doubts(traces: Sequence[Trace], *, is_test: bool) -> list[Doubt]:
     """Return the doubts that the clean runs raise. A test may create its objects before it starts the operator."""
-    if any(_reacts_to_steps(trace) or (is_test and _reconciles_at_startup(trace)) for trace in traces):
+    if any(list_reactions(trace) or (is_test and _reconciles_at_startup(trace)) for trace in traces):
         return []
     reason = "The operator does not react to the scenario: it changes nothing after it has started."
     return [
@@ -22,12 +22,13 @@ def find_scenario_doubts(traces: Sequence[Trace], *, is_test: bool) -> list[Doub
     ]
 
 
-def _reacts_to_steps(trace: Trace) -> bool:
+def list_reactions(trace: Trace) -> list[Call]:
+    """Return the operator's changes after it has started, without heartbeats."""
     changes = [call for call in trace.calls if call.is_change and not is_bookkeeping(call.target.resource)]
     restless = {resource for resource, _ in trace.restless}
     heartbeats = {call.target for call in changes if call.step == 0 and call.target.resource in restless}
     heartbeats -= {target for step in trace.steps for target in step.written}
-    return any(call.step > 0 and call.target not in heartbeats for call in changes)
+    return [call for call in changes if call.step > 0 and call.target not in heartbeats]
 
 
 def _reconciles_at_startup(trace: Trace) -> bool:

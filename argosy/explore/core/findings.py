@@ -21,6 +21,7 @@ EFFECTS: Final = ("created", "deleted", "replaced", "rolled out")
 _PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
 """Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
 _HANDLED: Final = "/last-handled-configuration"
+_KOPF_FINALIZER: Final = '"kopf.zalando.org/KopfFinalizerMarker"'
 MAX_UNFOLDED: Final = 3
 """How many fields of a missing or extra subtree are listed singly."""
 Symptoms = frozenset[tuple[str, ...]]
@@ -78,6 +79,8 @@ class Failure(Struct):
     """The children that the scenario deletes and the clean runs do not restore. If a run does, it is right."""
     late_errors: list[tuple[str, ...]] = []
     """For a run without a fault: the words of the errors and rejections that it had but the clean runs lack."""
+    repeated_codes: set[int] = set()
+    """The status codes that the operator's writes keep getting, other than those that faults inject."""
 
     @property
     def is_recurring_error(self) -> bool:
@@ -88,6 +91,12 @@ class Failure(Struct):
     def awaits_kopf(self) -> bool:
         """Whether kopf has yet to retry a handler."""
         return any(_PROGRESS.match(item.path) and not item.path.endswith(_HANDLED) for item in self.differences)
+
+    @property
+    def lacks_only_kopf_finalizer(self) -> bool:
+        """Whether only kopf's own finalizer is missing. kopf adds it again at the object's next event."""
+        found = {(item.path, item.expected, item.actual) for item in self.differences}
+        return found == {("metadata.finalizers[]", _KOPF_FINALIZER, "unset")}
 
     @property
     def repairs(self) -> list[Difference]:
@@ -164,8 +173,16 @@ def have_same_cause(first: Failure, second: Failure) -> bool:
 
 
 def find_group(failure: Failure, findings: Iterable[Finding]) -> Finding | None:
-    """Return the finding that has the same cause as a failure, preferring one with exactly the same symptoms."""
-    related = [finding for finding in findings if have_same_cause(failure, finding.failure)]
+    """Return the finding that has the same cause as a failure, preferring one with exactly the same symptoms.
+
+    An operator that is stuck on a request leaves much undone, which may include the symptoms of unrelated bugs.
+    """
+
+    def is_related(other: Failure) -> bool:
+        is_stuck_alike = failure.repeated_codes == other.repeated_codes
+        return failure.symptoms == other.symptoms or (is_stuck_alike and have_same_cause(failure, other))
+
+    related = [finding for finding in findings if is_related(finding.failure)]
     return min(related, key=lambda finding: finding.failure.symptoms != failure.symptoms, default=None)
 
 

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from argosy.explore.core.coverage import DECIDED, TRIED, Result
 from argosy.explore.core.findings import Finding
+from argosy.explore.core.handling import Handling
 from argosy.explore.core.health import is_custom
 from argosy.explore.core.points import Point, format_field
 from argosy.explore.core.trace import Trace
@@ -26,6 +27,8 @@ class Kind(NamedTuple):
     is_exercised: bool
     is_deleted: bool
     """Whether a step deletes it and leaves none of the scenario's custom resources, so that leftovers would show."""
+    is_hindered: bool = False
+    """Whether its handling always fails or is left to pods, so that only a visible effect proves anything."""
 
 
 class FieldRow(NamedTuple):
@@ -45,18 +48,30 @@ class KindRow(NamedTuple):
     cleans_up: bool | None
 
 
-def list_kinds(trace: Trace) -> list[Kind]:
+def list_kinds(trace: Trace, handling: Handling | None = None) -> list[Kind]:
     """Return the custom kinds of a clean run."""
+    handling = handling or Handling()
     edits = [edit for edit in trace.edits if is_custom(edit.target)]
     inputs = {edit.target for edit in edits}
     emptied = {index for index, step in enumerate(trace.steps) if inputs.isdisjoint(dict(step.objects))}
     deleted = {edit.target.resource for edit in edits if edit.verb == "delete" and edit.step in emptied}
     existing = {ref.resource for ref in trace.uids.values()}
     watched = {call.target for call in trace.calls if call.verb == "watch" and is_custom(call.target)}
-    kinds = {Kind(ref.kind, ref.resource, True, ref.resource in deleted) for ref in inputs}
+    kinds = {
+        Kind(kind, resource, resource not in handling.unhandled, resource in deleted, resource in handling.hindered)
+        for kind, resource in {(ref.kind, ref.resource) for ref in inputs}
+    }
     return sorted(
         kinds | {Kind(ref.kind, ref.resource, False, False) for ref in watched if ref.resource not in existing}
     )
+
+
+def is_vacuous(point: Point, kinds: Sequence[Kind]) -> bool:
+    """Return whether a point would pass merely because the operator does not handle the resource."""
+    own = next((kind for kind in kinds if kind.resource == point.resource), None)
+    if own is None or point.is_injected:
+        return False
+    return not own.is_exercised or (own.is_hindered and point.check == "spec")
 
 
 def build_rows(
@@ -66,7 +81,7 @@ def build_rows(
     effects: Mapping[Point, bool],
     findings: Iterable[Finding],
 ) -> list[KindRow]:
-    """Return a row for each kind that the scenario creates."""
+    """Return a row for each kind that is exercised."""
     stuck = {
         point for item in findings if item.failure.wording == NOT_UNDONE for point in (item.point, *item.similar)
     }
@@ -90,6 +105,8 @@ def build_rows(
         is_explained = "passed" in own and any(result in _FAILED for _, result in deletions)
         if kind.is_deleted and leftovers and not is_explained:
             return False if leftovers & _FAILED else None
+        if kind.is_hindered:
+            return None
         return True if own == {"passed"} or (kind.is_deleted and own <= set(TRIED)) else None
 
     return [

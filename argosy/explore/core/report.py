@@ -68,18 +68,31 @@ class Report:
     kinds: list[Kind] = field(default_factory=list)
     effects: dict[Point, bool] = field(default_factory=dict)
     """Whether each change of a field had an effect."""
+    is_operator_idle: bool = False
+    """Whether the operator does no work for any of the scenario's resources, so that no point can pass."""
+    time_doubt: Doubt | None = None
+    """Which time limit has ended runs that had begun."""
+
+    @property
+    def current_kinds(self) -> list[Kind]:
+        """The kinds. One that showed no work in the clean runs is exercised once a change of it has an effect."""
+        effective = {point.resource for point, has_effect in self.effects.items() if has_effect}
+        return [
+            kind._replace(is_exercised=True) if kind.resource in effective and not kind.is_hindered else kind
+            for kind in self.kinds
+        ]
 
     @property
     def overview(self) -> list[KindRow]:
         """The results by kind and field. A replay has none."""
-        return (
-            [] if self.is_replay else build_rows(self.kinds, self.points, self.results, self.effects, self.findings)
-        )
+        if self.is_replay:
+            return []
+        return build_rows(self.current_kinds, self.points, self.results, self.effects, self.findings)
 
     @property
     def unexercised_kinds(self) -> list[str]:
-        """The custom kinds that the operator watches, but of which no object ever exists."""
-        return [kind.name for kind in self.kinds if not kind.is_exercised]
+        """The custom kinds that the operator does not handle, or watches although no object ever exists."""
+        return [kind.name for kind in self.current_kinds if not kind.is_exercised]
 
     def accepts(self, finding_id: str) -> bool:
         """Return whether the user has accepted every symptom of a finding."""
@@ -133,8 +146,10 @@ class Report:
         """The reasons why the absence of new findings proves nothing."""
         if self.new_findings or not self.is_judged:
             return []
-        if self.is_interrupted:
-            return [INTERRUPTED]
+        if stop := INTERRUPTED if self.is_interrupted else self.time_doubt:
+            return [stop, *self.scenario_doubts]
+        if self.is_operator_idle and self.scenario_doubts:
+            return self.scenario_doubts  # They say why the points have no result.
         # Deletions are always planned, so they do not show that the selected faults were tested.
         selected = [point for point in self.points if point.fault != "deletion" or self.is_replay]
         coverages = self.coverage, count_coverage(selected, self.results)
@@ -236,7 +251,8 @@ def format_totals(report: Report) -> str:
         summary += f" in shard {report.shard.number}/{report.shard.count}"
     summary += f"; {report.runs} runs in {report.duration_s:.0f} s."
     if report.tested + counts["error"] < len(report.points):
-        reason = "the exploration was interrupted" if report.is_interrupted else "the budget ran out"
+        reason = "the time ran out" if report.time_doubt else "the budget ran out"
+        reason = "the exploration was interrupted" if report.is_interrupted else reason
         summary += f" The other points were not tested, because {reason}."
     if report.unexercised_kinds:
         summary += f" The scenario does not exercise {', '.join(report.unexercised_kinds)}."

@@ -59,6 +59,8 @@ class Call(Struct, frozen=True):
     """When the request arrived, in Unix seconds."""
     message: str = ""
     """Why the API server refused the request. It is empty for a dry run and for routine errors, such as NotFound."""
+    is_marker: bool = False
+    """Whether the change concerns only finalizers and kopf's own records, which shows no work."""
 
 
 class Edit(Struct, frozen=True):
@@ -119,6 +121,8 @@ class Trace(Struct):
     """The latest lines of the operator's output that look like errors."""
     logged_problems: list[tuple[int, str]] = []
     """One line for each error or panic that the operator logged in a step, with that step."""
+    lasting_errors: list[str] = []
+    """The errors that still recur when the run ends, and the last line of each kopf handler that has failed."""
     stopped: set[Ref] = set()
     """The workloads that had pods when the operator scaled them to zero."""
     overwritten: set[tuple[Ref, str]] = set()

@@ -40,6 +40,7 @@ FIELDS: Final = (
     Field("faults", _TEXTS, "The only checks and faults to try."),
     Field("ignore", _TEXTS, "The kinds or fields not to compare, as KIND[:PATH]."),
     Field("budget", _TEXT, "The time after which no further point is started."),
+    Field("timeout", _TEXT, "The time after which the whole command ends."),
     Field("patience", _TEXT, "How long the operator may take to recover."),
     Field("settle", _TEXT, "How long nothing must happen before a step is over."),
     Field("minCoverage", NumberType(0, 100, is_integer=False), "The percentage of points to test for a pass."),
@@ -72,6 +73,7 @@ class Configuration(msgspec.Struct, kw_only=True, rename="camel", omit_defaults=
     faults: list[str] | None = None
     ignore: list[str] | None = None
     budget: str | None = None
+    timeout: str | None = None
     patience: str | None = None
     settle: str | None = None
     min_coverage: float | None = None

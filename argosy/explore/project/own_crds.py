@@ -36,7 +36,11 @@ def discover(settings: Settings) -> list[JsonObject]:
     """Start the operator without a scenario, and return the CRDs that it creates. Raises SetupError if none."""
     settings = replace(settings, actions=[], settle_s=max(settings.settle_s, SLOW_SETTLE_S))
     with open_pool(1) as pool:
-        outcome = asyncio.run(pool.run(lambda: Job(settings=settings, is_trial=True)))
+        run = pool.run(lambda: Job(settings=settings, is_trial=True))
+        try:
+            outcome = asyncio.run(asyncio.wait_for(run, settings.timeout_s or None))
+        except TimeoutError:
+            raise SetupError("the operator has not finished starting in time; raise --timeout") from None
     assert outcome is not None
     trace = require_trace(outcome, "fails", settings)
     if crds := drop_peerings(

@@ -139,6 +139,7 @@ class _Run:
         if self._baseline is None or job.merged_steps:
             world.trace.logged_errors = world.list_logged_errors()
             world.trace.logged_problems = world.list_problems_by_step(self._steps.times)
+            world.trace.lasting_errors = world.list_lasting_errors()
             pauses = (pause_s for pause_s, changes in world.activity.pauses if changes - world.trace.restless)
             world.trace.longest_pause_s = max(pauses, default=0.0)
             world.trace.refusals = list(world.tracer.refusals)

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks.clean_run import describe_repeated_errors
+from argosy.explore.core.checks.clean_run import describe_repeated_errors, list_repeated_codes
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import THROTTLED_REQUESTS
 from argosy.explore.core.trace import Ref
@@ -134,6 +134,8 @@ class Settling:
                 deadline_s = activity.elapsed_s + self._patience_s
             fewest = min(fewest, len(differences)) if fewest else len(differences)
             if differences and activity.elapsed_s > deadline_s:
+                if failure.lacks_only_kopf_finalizer:
+                    return  # If a deletion handler needs it, a later step shows the harm.
                 raise self._explain(failure, baseline, index)
             if activity.unchanged_s > IDLE_AFTER_S:
                 self._report_idle(failure if differences else None)
@@ -202,8 +204,9 @@ class Settling:
     def _explain(self, failure: Failure, baseline: Baseline, index: int) -> RunFailed:
         """Add to a failure what points to its cause: the requests that keep failing, and the operator's log."""
         failure.abandoned = baseline.list_abandoned_children(index)
-        calls = (call for call in self._world.trace.calls if call.step == failure.step)
+        calls = [call for call in self._world.trace.calls if call.step == failure.step]
         failure.evidence = describe_repeated_errors(calls)
+        failure.repeated_codes = list_repeated_codes(calls)
         fired_s = self._injection.fired_s
         failure.output = self._world.list_logged_errors(since_s=fired_s)[-2:] if fired_s else []
         return RunFailed(failure)

@@ -16,6 +16,7 @@ from msgspec import structs
 from argosy.control_plane.apiserver.pipeline.faults.hooks import ConnectionDropped
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchItem, WatchResult
+from argosy.explore.core.checks import kopf_handlers
 from argosy.explore.core.checks.clean_run import is_denial
 from argosy.explore.core.trace import LEASES, READS, Call, Edit, Effect, Ref, Trace, is_bookkeeping
 from argosy.explore.run.objects import ClusterObjects, ref_of, resource_name
@@ -130,7 +131,8 @@ class Tracer:
             self.awaits_retry = code in (409, 429) or code >= 500
             if len(self._trace.calls) < MAX_CALLS and not is_abandoned:
                 call = _describe_call(request, step, at_s, code, [obj for _, obj in changed])
-                self._trace.calls.append(structs.replace(call, message=message))
+                is_marker = bool(changed) and not _is_deletion(request) and only_marks(before, changed[0][1])
+                self._trace.calls.append(structs.replace(call, message=message, is_marker=is_marker))
         if isinstance(result, WatchResult):
             return replace(result, batches=self._follow_watch(resource_name(request.resource), result.batches))
         return result
@@ -212,6 +214,19 @@ class Tracer:
                 old = before.get("data") or {}
                 new = obj.get("data") or {}
                 self._trace.overwritten |= {(ref, f"data.{key}") for key in old if new.get(key, old[key]) != old[key]}
+
+
+def only_marks(old: JsonObject | None, new: JsonObject) -> bool:
+    """Return whether two versions of an object differ in nothing but finalizers and kopf's own records."""
+
+    def strip(obj: JsonObject) -> JsonObject:
+        status = obj.get("status") or {}
+        if isinstance(status, dict):
+            status = {name: value for name, value in status.items() if name != "kopf"}
+        annotations = {item for item in meta.annotations(obj).items() if not kopf_handlers.is_record(*item)}
+        return obj | {"metadata": (meta.labels(obj), annotations, meta.owner_references(obj)), "status": status}
+
+    return old is not None and strip(old) == strip(new)
 
 
 def _replaces_pods(old: JsonObject, new: JsonObject) -> bool:

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.explore.core.checks import logs
+from argosy.explore.core.checks import kopf_handlers, logs
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Trace
 from argosy.explore.run.activity import Activity
@@ -19,6 +19,7 @@ from argosy.explore.run.programs import Program
 from argosy.explore.run.sandbox import Sandbox
 from argosy.explore.run.tracer import Tracer
 from argosy.explore.settings import SetupError
+from argosy.host import RealClock
 from argosy.objects import meta
 from argosy.recording.text_redaction import redact_text
 
@@ -124,6 +125,13 @@ class World:
         """Return one line for each error or panic in each step, given when the steps began."""
         lines = ((max(0, bisect_right(times, at_s) - 1), text) for at_s, text in self.read_problems())
         return list({(step, logs.sign(text)): (step, text) for step, text in lines}.values())
+
+    def list_lasting_errors(self) -> list[str]:
+        """Return the errors that still recur, and the failures of kopf handlers that have not succeeded since."""
+        failed = kopf_handlers.list_unresolved(text for program in self.operators for _, text in program.lines)
+        recurring = logs.find_recurring(self.read_problems(self.step_began_s), RealClock.now())
+        others = [text for text in recurring if not kopf_handlers.is_failure(text)]
+        return [*others, *(redact_text(text)[:MAX_ERROR_CHARS] for text in failed)]
 
     def start_operators(self) -> None:
         """Start the operators that are not running."""

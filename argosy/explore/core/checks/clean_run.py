@@ -16,7 +16,7 @@ from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks import logs
 from argosy.explore.core.checks.inputs import aim
-from argosy.explore.core.checks.kopf_handlers import find_failing_handlers
+from argosy.explore.core.checks.kopf_handlers import list_failing_handlers
 from argosy.explore.core.checks.leftovers import find_leftovers
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import DEFINITIONS, READS, Call, Ref, Step, Trace
@@ -87,17 +87,26 @@ def describe_rejection(call: Call) -> str:
 
 def describe_repeated_errors(calls: Iterable[Call]) -> list[str]:
     """Return a sentence for each write that has failed in the same way several times, and has not succeeded since."""
+    return [
+        f"The operator's request to {verb} {ref} gets a {codes[-1]} {count} times."
+        for (verb, ref), codes in _list_failed_writes(calls).items()
+        if (count := codes.count(codes[-1])) > 1
+    ][:MAX_LISTED]
+
+
+def list_repeated_codes(calls: Iterable[Call]) -> set[int]:
+    """Return the status codes of those writes, without the 429 that a fault repeats."""
+    return {codes[-1] for codes in _list_failed_writes(calls).values() if codes.count(codes[-1]) > 1} - {429}
+
+
+def _list_failed_writes(calls: Iterable[Call]) -> dict[tuple[str, Ref], list[int]]:
     failed: dict[tuple[str, Ref], list[int]] = {}
     for call in calls:
         if call.code < 400:
             failed.pop((call.verb, call.target), None)
         elif call.verb not in READS and (call.verb, call.code) != ("delete", 404):
             failed.setdefault((call.verb, call.target), []).append(call.code)
-    return [
-        f"The operator's request to {verb} {ref} gets a {codes[-1]} {count} times."
-        for (verb, ref), codes in failed.items()
-        if (count := codes.count(codes[-1])) > 1
-    ][:MAX_LISTED]
+    return failed
 
 
 def find_rejections(trace: Trace, calls: Iterable[Call], objects: Snapshot) -> Iterator[Problem]:
@@ -204,7 +213,7 @@ def find_clean_doubts(baseline: Baseline) -> list[Doubt]:
     blocked = {item.target: item for _, item in _find_suspicions(baseline, trace) if is_unavoidable(item, trace)}
     remedy = "Provide what the operator needs with --setup, or exclude the kind or field with --ignore."
     doubts = [Doubt(f"Even without a fault, {item.detail}.", remedy) for item in blocked.values()]
-    doubts = [*doubts, *find_failing_handlers(baseline)][:MAX_LISTED]
+    doubts = [*doubts, *(doubt for _, doubt in list_failing_handlers(baseline))][:MAX_LISTED]
     pods = {ref: obj for step in trace.steps for ref, obj in step.objects if health.is_server(ref, obj)}
     own = {edit.target for edit in trace.edits} | {ref for ref, _ in trace.steps[0].objects}
     reasons = {ref: health.explain_unready(pod) for ref, pod in pods.items() if ref not in own}

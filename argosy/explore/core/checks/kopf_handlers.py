@@ -6,7 +6,7 @@ They are doubts and not findings, because a handler also raises errors to wait o
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 import msgspec
@@ -14,11 +14,14 @@ import msgspec
 from argosy.base.verdict import Doubt
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.health import MAX_MESSAGE_CHARS
-from argosy.explore.core.trace import Trace
+from argosy.explore.core.trace import Ref, Trace
 from argosy.objects import meta
 from argosy.recording.text_redaction import redact_text
 
-_ABANDONED: Final = re.compile(r"Handler '.*' failed (permanently|with an exception(\. Will| and will) stop).*")
+_HANDLER: Final = r"(?:Handler|Timer|Daemon) '[^']*'"
+_ABANDONED: Final = re.compile(rf"{_HANDLER} failed (permanently|with an exception(\. Will| and will) stop).*")
+_OUTCOME: Final = re.compile(rf"((?:\[[^\] ]+\] )?{_HANDLER}) (succeeded|failed (?:permanently|with an exception))")
+_RECORD: Final = re.compile(r"kopf|/(last-handled-configuration|touch-dummy)$")
 
 
 class _Progress(msgspec.Struct):
@@ -29,8 +32,32 @@ class _Progress(msgspec.Struct):
     message: str
 
 
-def find_failing_handlers(baseline: Baseline) -> Iterator[Doubt]:
-    """Yield a doubt for each handler that has not succeeded when the scenario ends."""
+def is_record(key: str, value: object) -> bool:
+    """Return whether an annotation is one in which kopf keeps its own state."""
+    return bool(_RECORD.search(key)) or str(value).startswith('{"started":')
+
+
+def is_failure(text: str) -> bool:
+    """Return whether a log line says that a handler, timer or daemon has failed, other than to wait."""
+    return bool((found := _OUTCOME.search(text)) and found[2] != "succeeded")
+
+
+def is_abandoned(text: str) -> bool:
+    """Return whether a log line says that kopf does not retry a handler."""
+    return bool(_ABANDONED.search(text))
+
+
+def list_unresolved(lines: Iterable[str]) -> list[str]:
+    """Return the last line of each handler that has failed for an object, and not succeeded since.
+
+    Only the log shows that for timers, daemons and event handlers.
+    """
+    latest = {found[1]: text for text in lines if (found := _OUTCOME.search(text))}
+    return list(filter(is_failure, latest.values()))
+
+
+def list_failing_handlers(baseline: Baseline) -> Iterator[tuple[Ref, Doubt]]:
+    """Yield the object and a doubt for each handler that has not succeeded when the scenario ends."""
     for ref, obj in baseline.traces[-1].steps[-1].objects:
         for key, value in meta.annotations(obj).items():
             try:
@@ -40,10 +67,8 @@ def find_failing_handlers(baseline: Baseline) -> Iterator[Doubt]:
             path = f"metadata.annotations.{key}"
             if not progress.success and not baseline.is_ignored(ref, path):
                 message = " ".join(redact_text(progress.message).split())[:MAX_MESSAGE_CHARS].rstrip(".")
-                yield Doubt(
-                    f"Even without a fault, the handler {key} of {ref} fails: {message}.",
-                    f"Raise --settle above its retry delay, or pass --ignore {ref.kind}:{path}.",
-                )
+                remedy = f"Raise --settle above its retry delay, or pass --ignore {ref.kind}:{path}."
+                yield ref, Doubt(f"Even without a fault, the handler {key} of {ref} fails: {message}.", remedy)
 
 
 def find_abandoned_handlers(trace: Trace) -> list[Doubt]:

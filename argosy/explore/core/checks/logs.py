@@ -8,6 +8,7 @@ from itertools import pairwise
 from typing import Final
 
 from argosy.explore.core import health
+from argosy.explore.core.checks import kopf_handlers
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Trace
 
@@ -56,7 +57,10 @@ def list_known(traces: Iterable[Trace]) -> set[Signature]:
 
 def find_recurring(lines: Iterable[Line], now_s: float, known: Collection[Signature] = ()) -> list[str]:
     """Return the latest line of each error that is not `known` and still recurs, the most telling first."""
-    return [text for text, count in count_recurring(select_errors(lines, known), now_s) if count >= MIN_RECURRENCES]
+    found = count_recurring(select_errors(lines, known), now_s)
+    # kopf waits a minute before it retries, so the default patience has room for only two attempts.
+    is_slow = any(kopf_handlers.is_failure(text) for text, _ in found)
+    return [text for text, count in found if count >= MIN_RECURRENCES or is_slow]
 
 
 def select_errors(lines: Iterable[Line], known: Collection[Signature]) -> list[Line]:

@@ -414,3 +414,56 @@ def test_a_failure_of_the_slow_clean_run_prevents_a_pass_but_discards_no_finding
     monkeypatch.setattr(LateLearning, "problem", "the scenario failed")
     assert explore(LearningPool({}), LATE).verdict == "inconclusive"
     assert explore(LearningPool({LATE: Outcome(RACE)}), LATE).verdict == "failed"
+
+
+def test_an_operator_that_only_sets_finalizers_passes_no_point(explore) -> None:
+    class IdlePool(LearningPool):
+        async def run(self, *arguments: Callable, **_: object) -> Outcome | None:
+            outcome = await super().run(*arguments)
+            if outcome.trace:
+                outcome.trace.calls = [Call(1, "patch", ref("App", "web"), is_change=True, is_marker=True)]
+            return outcome
+
+    report = explore(IdlePool({}))
+    assert set(report.results.values()) == {"not reached"}
+    assert ["no visible work" in doubt.reason for doubt in report.doubts] == [True]
+
+
+class HangingPool(LearningPool):
+    """Ends no run of a point but the first."""
+
+    async def run(self, *arguments: Callable, **_: object) -> Outcome | None:
+        outcome = await super().run(*arguments)
+        if outcome and not outcome.trace and len(self.jobs) > 1:
+            await asyncio.Event().wait()
+        return outcome
+
+
+def test_a_timeout_ends_the_runs_and_keeps_the_results(resume) -> None:
+    report = resume(HangingPool({}), timeout_s=0.3, min_coverage=0)
+    assert (report.doubts, report.verdict.exit_code) == ([explorer.TIMED_OUT], 3)
+    resumed = resume(pool := LearningPool({}))
+    assert len(pool.jobs) == len(resumed.points) - len(report.results)
+
+
+def test_points_that_outlast_the_budget_by_far_are_stopped(explore, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(explorer, "MIN_OVERTIME_S", 0)
+    monkeypatch.setattr(explorer._Exploration, "_admit", lambda *_: True)
+    report = explore(HangingPool({}), budget_s=0.01, patience_s=0.01, min_coverage=0)
+    assert (len(report.results), report.doubts) == (1, [explorer.OVERDUE])
+
+
+def test_an_operator_that_is_stuck_on_a_request_does_not_hide_another_bug() -> None:
+    stuck = lacking("a", "b")
+    stuck.failure.repeated_codes = {409}
+    report = judge({EARLY: lacking("a"), LATE: stuck})
+    assert [finding.id for finding in report.findings] == ["ce4296", "6ae38c-ce4296"]
+
+
+def test_only_kopfs_own_finalizer_may_be_missing() -> None:
+    marker = Difference(
+        "field", ref("App", "web"), "metadata.finalizers[]", '"kopf.zalando.org/KopfFinalizerMarker"', "unset"
+    )
+    assert Failure("differs", 1, [marker]).lacks_only_kopf_finalizer
+    for others in ([marker, *RACE.differences], [replace(marker, expected='"example.com/a"')]):
+        assert not Failure("differs", 1, others).lacks_only_kopf_finalizer

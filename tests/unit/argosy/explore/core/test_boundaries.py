@@ -243,7 +243,8 @@ def test_a_new_report_is_empty_and_an_interrupted_one_says_so() -> None:
     assert format_totals(Report()) == "No findings at 0 of 0 fault points; 0 runs in 0 s."
     assert build_json(Report(), str).items() >= {"duration_s": 0, "report": None, "shard": "1/1"}.items()
     report = Report(points=POINTS, is_interrupted=True, scenario_doubts=[Doubt("It is idle.", "")])
-    assert report.doubts == [INTERRUPTED] and format_totals(report).endswith("the exploration was interrupted.")
+    assert report.doubts == [INTERRUPTED, *report.scenario_doubts]
+    assert format_totals(report).endswith("the exploration was interrupted.")
     report.findings = [Finding(POINTS[0], EXIT)] * 2
     assert (report.doubts, report.verdict, format_totals(report)[:10]) == ([], "failed", "2 findings")
 
