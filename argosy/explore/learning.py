@@ -70,7 +70,8 @@ class Learning:
         first = await self._run_first()
         is_refused = any(call.step > 0 for call in list_rejections(first.calls))
         is_failing = any(step > 0 for step in logs.find_suspicious_steps(first).values())
-        if not (is_refused or is_failing) and not any(call.is_change for call in first.calls):
+        is_active = is_refused or is_failing or any(call.is_change for call in first.calls)
+        if not is_active and not self.job.settings.has_only_crashes:
             if not self._wait_longer():
                 raise SetupError(_explain_idle_operator(first))
             await self.learn()
@@ -129,6 +130,8 @@ class Learning:
 
     def find_doubts(self) -> list[Doubt]:
         """Return the reasons why the clean runs do not exercise the operator."""
+        if self.job.settings.has_only_crashes:
+            return [Doubt("Nothing else was tested, because the samples crash the operator.", "Add one that works.")]
         doubts = find_scenario_doubts(self.baseline.traces, is_test=not self.job.settings.operator)
         if problem := _find_disagreement(self.baseline):
             remedy = "The operator may have a race. Use other samples, or exclude the kind with --ignore."
@@ -200,12 +203,18 @@ class Learning:
     async def _run_first(self) -> Trace:
         outcome = await self._run()
         settings = self.job.settings
-        has_exited = outcome.failure and outcome.failure.reason == "exit"
-        if has_exited and settings.operator and settings.actions[0].verb == "run":
+        failure = outcome.failure if outcome.failure and outcome.failure.reason == "exit" else None
+        if failure and settings.operator and settings.actions and settings.actions[0].verb == "run":
             # The operator may need the CRDs that the script installs.
             self.job = replace(self.job, starts_late=True)
             late = await self._run()
             outcome = late if late.trace and late.trace.steps and not late.failure else outcome
+        elif failure and 0 < failure.step <= settings.creating_steps and any(map(logs.is_panic, failure.output)):
+            self._note("The operator panics on the samples, so each is only tested alone.")
+            samples = [obj for action in settings.actions[: settings.creating_steps] for _, obj in action.objects]
+            settings = replace(settings, actions=[], creating_steps=0, crashing=[*settings.crashing, *samples])
+            self.job = replace(self.job, settings=settings)
+            outcome = await self._run()
         trace = require_trace(outcome, "fails", settings)
         if not trace.steps:
             raise SetupError("the test starts no operator; start it with `cluster.spawn`")
@@ -221,15 +230,15 @@ class Learning:
         return outcome
 
     def _adopt(self, traces: Sequence[Trace]) -> None:
-        self.baseline = Baseline(traces, self.job.settings.ignored)
+        settings = self.job.settings
+        self.baseline = Baseline(traces, settings.ignored)
         # A project's samples were not written to be repeatable, and their other objects can still reveal bugs.
-        is_usable = self.job.settings.directory and self.baseline.shared_steps >= 2
+        is_usable = settings.directory and (self.baseline.shared_steps >= 2 or settings.has_only_crashes)
         if (problem := _find_disagreement(self.baseline)) and not is_usable:
             raise SetupError(
                 f"the clean runs disagree: {problem}. Make the scenario repeatable, raise --settle if the operator "
                 "was not finished, or exclude a kind with --ignore"
             )
-        settings = self.job.settings
         # A script or a test can check what the cluster does not show.
         is_checked = self._has_assertions or any(action.command for action in settings.actions)
         is_project = bool(settings.directory)
@@ -249,7 +258,9 @@ def _agrees(baseline: Baseline, trace: Trace) -> bool:
 
 def _all_agree(first: Trace, outcomes: Sequence[Outcome], job: Job) -> bool:
     traces = [outcome.trace for outcome in outcomes if outcome.trace and not outcome.failure]
-    return len(traces) == len(outcomes) and not _find_disagreement(Baseline([first, *traces], job.settings.ignored))
+    if len(traces) < len(outcomes):
+        return False
+    return job.settings.has_only_crashes or not _find_disagreement(Baseline([first, *traces], job.settings.ignored))
 
 
 def _find_disagreement(baseline: Baseline) -> str:

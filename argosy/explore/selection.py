@@ -14,13 +14,16 @@ from msgspec.structs import replace
 
 from argosy.explore.core import health
 from argosy.explore.core.checks import clean_run, logs
+from argosy.explore.core.handling import select_named
 from argosy.explore.core.trace import Ref, Trace
 from argosy.explore.run.job import Outcome
 from argosy.explore.settings import Action, Identity, Settings, identify
 from argosy.objects import meta
+from argosy.objects.types import JsonObject
 
 MAX_TRIAL_RUNS: Final = 10
 MAX_PLACEHOLDER_ROUNDS: Final = 3
+MAX_REPLACEMENT_RUNS: Final = 3
 MAX_ADDED_PODS: Final = 12
 """How many pods the tentative samples may have together. Every run has to start and stop them twice."""
 MAX_REASON_CHARS: Final = 200
@@ -37,7 +40,6 @@ class Selection:
         self._run = run
         self._note = note
         self._runs = 0
-        self._creation = settings.actions[: settings.creating_steps]
         self._samples = {identify(each[1]): each for action in self._creation for each in action.objects}
         self._placeholders = list(dict(settings.placeholders))
         self._kept: list[Identity] = []
@@ -47,16 +49,23 @@ class Selection:
         """Why each sample is left out."""
         self._crashing: list[Identity] = []
 
+    @property
+    def _creation(self) -> list[Action]:
+        return self._settings.actions[: self._settings.creating_steps]
+
     async def choose(self) -> Settings:
         """Return the settings with only what works. If nothing does, the clean runs are left to say why."""
         settings = self._settings
-        if len(self._samples) < 2 and not self._placeholders:
+        if len(self._samples) < 2 and not self._placeholders and not settings.alternatives:
             return settings
         required = [each for each in self._samples if each not in settings.tentative] or list(self._samples)[:1]
         others = [each for each in self._samples if each not in required]
         outcome = await self._try_placeholders(required)
         if outcome.trace is None or (outcome.failure and outcome.failure.step == 0):
             return settings
+        outcome = await self._replace_blocked(required, outcome)
+        assert outcome.trace is not None
+        settings = self._settings
         is_unproven = required[0] in settings.tentative and self._list_new_problems(outcome)
         if outcome.failure or is_unproven:
             others = list(self._samples)
@@ -99,6 +108,27 @@ class Selection:
             self._placeholders = [each for each in self._placeholders if each not in own or not each.namespace]
             self._note(f"The operator cannot use placeholders, so pass real ones with --setup: {_shorten(problem)}")
             return await self._try(samples)
+        return outcome
+
+    async def _replace_blocked(self, samples: Sequence[Identity], outcome: Outcome) -> Outcome:
+        """Try other samples for those that need what the cluster lacks, and return the run of the chosen ones.
+
+        A sample with any other error stays, because it may show a bug.
+        """
+        last_run = self._runs + MAX_REPLACEMENT_RUNS
+        for sample in samples:
+            for where, other in self._settings.alternatives:
+                obstacle = _find_obstacle(sample, outcome)
+                if other["kind"] != sample.kind or not obstacle or self._runs >= last_run:
+                    continue
+                before, known = self._settings, {logs.sign(text) for text in _list_problems(outcome)}
+                self._settings = _substitute(before, self._samples[sample][1], where, other)
+                tried = await self._try(samples)
+                if _find_obstacle(sample, tried) or {logs.sign(text) for text in _list_problems(tried)} - known:
+                    self._settings = before
+                    continue
+                self._note(f"{sample.kind} {sample.name} gets the spec in {where}, because: {_shorten(obstacle)}")
+                outcome = tried
         return outcome
 
     async def _add(self, samples: Sequence[Identity]) -> None:
@@ -194,6 +224,28 @@ class Selection:
 
 def _are_needed(settings: Settings, placeholder: Identity, samples: Collection[Identity]) -> bool:
     return any(each == placeholder and sample in samples for each, sample in settings.placeholders)
+
+
+def _substitute(settings: Settings, sample: JsonObject, where: str, other: JsonObject) -> Settings:
+    """Return the settings with another spec for a sample, and without the step that changes the old one."""
+    new = where, other | {"metadata": sample["metadata"]}
+
+    def swap(action: Action) -> Action:
+        kept = (each for each in action.objects if each[1] == sample or identify(each[1]) != identify(sample))
+        return replace(action, objects=[new if each[1] == sample else each for each in kept])
+
+    return replace(settings, actions=list(map(swap, settings.actions)))
+
+
+def _find_obstacle(sample: Identity, outcome: Outcome) -> str:
+    """Return a sample's lasting error about a missing object or an unreachable server, or an empty string."""
+    if outcome.failure or not (trace := outcome.trace) or not trace.steps:
+        return ""
+    objects = dict(trace.steps[-1].objects)
+    custom = [ref for ref in objects if health.is_custom(ref)]
+    texts = [text for text in trace.lasting_errors if sample in map(_identify, select_named(custom, text))]
+    texts += [text for ref in custom if _identify(ref) == sample for _, text in health.find_errors(objects[ref])]
+    return next(filter(logs.is_excused, texts), "")
 
 
 def _identify(ref: Ref) -> Identity:

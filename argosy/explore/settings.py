@@ -89,6 +89,8 @@ class Settings(Struct, kw_only=True):
     """Each object that the setup makes up, with a sample that names it."""
     crashing: list[JsonObject] = []
     """The samples that the scenario leaves out because they crash the operator. Each gets a point of its own."""
+    alternatives: list[tuple[str, JsonObject]] = []
+    """The project's other samples, with their files. One replaces a sample that needs what the cluster lacks."""
     operator: str = ""
     """The shell command that starts the operator. It is empty if a test starts the operator."""
     service_account: str = ""
@@ -133,3 +135,8 @@ class Settings(Struct, kw_only=True):
     """The percentage of each check's points that must be tried for a pass."""
     accepted: dict[str, str] = {}
     """Why each known finding is accepted, by its ID."""
+
+    @property
+    def has_only_crashes(self) -> bool:
+        """Whether all samples were set aside because they crash the operator, so that the scenario has no steps."""
+        return bool(self.crashing) and not self.actions

@@ -143,7 +143,8 @@ def _infer_scenario(project: Project, repository: Repository, crds: list[JsonObj
         if project.awaits_crds:
             return
     config.namespace = config.namespace or _find_watched_namespace(project, crds)
-    if not config.scenario and not config.samples:
+    is_inferred = not config.scenario and not config.samples
+    if is_inferred:
         project.tests = scenario.find_tests(project.root / path for path in repository.files)
         found = samples.find_samples(repository, crds)
         # A sample that is part of a test is better used with that test's assertions.
@@ -160,6 +161,9 @@ def _infer_scenario(project: Project, repository: Repository, crds: list[JsonObj
         installed += [crd for crd in crds if crd not in installed]
         built = samples.build_scenario(paths, installed, config.namespace, project.notes, config.ignore or ())
         setup, settings.actions, settings.creating_steps, settings.tentative, settings.placeholders = built
+        if is_inferred:
+            creation = settings.actions[: settings.creating_steps]
+            settings.alternatives = samples.find_alternatives(repository, creation, crds)
     else:
         raise SetupError(f"{project.root} has no CRD; {own_crds.REMEDY}")
     settings.setup += setup

@@ -82,6 +82,23 @@ def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str
     return list(map(str, found))
 
 
+def find_alternatives(repository: Repository, steps: Sequence[Action], crds: Sequence[JsonObject]) -> list[Sample]:
+    """Return the best other valid samples of the kinds that these steps create."""
+    used = [obj for action in steps for _, obj in action.objects]
+    kinds = {obj["kind"] for obj in used}
+    paths = [path for path in repository.find_mentions(kinds) if not _NOT_A_SAMPLE.search(path.name)]
+    found: list[Sample] = []
+    for path in sorted(paths, key=lambda path: _rank(repository, path, crds))[:MAX_ALTERNATIVES]:
+        for obj in map(meta.copy_object, _read_custom(repository, path, crds)):
+            schema = _find_schema(obj, crds)
+            if schema and (prune(obj, parse_schema(schema)) or sample_values.explain_invalid(obj, schema)):
+                continue
+            seen = [other.get("spec") for other in (*used, *(each for _, each in found))]
+            if obj["kind"] in kinds and obj.get("spec") not in seen:
+                found.append((str(path), obj))
+    return found
+
+
 def _read_custom(repository: Repository, path: Path, crds: Sequence[JsonObject]) -> list[JsonObject]:
     return [item.obj for item in repository.read_objects(path) if _find_version(item.obj, crds)]
 

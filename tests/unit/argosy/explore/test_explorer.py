@@ -23,7 +23,7 @@ from argosy.explore.explorer import Listener
 from argosy.explore.html_report import save_report
 from argosy.explore.learning import Learning
 from argosy.explore.run.job import Job, Outcome
-from argosy.explore.settings import PATIENCE_S, Settings, SetupError
+from argosy.explore.settings import PATIENCE_S, Action, Settings, SetupError
 from argosy.explore.trials import MAX_REPLAYS, Trials
 from tests.root import ROOT
 from tests.unit.argosy.explore.core.traces import make, ref, trace_of
@@ -177,7 +177,9 @@ def explore(monkeypatch: pytest.MonkeyPatch, tmp_path) -> Callable[..., Report]:
     def run(pool: LearningPool, replay: Point | None = None, plan_only: bool = False, **settings) -> Report:
         pool.directory = tmp_path
         monkeypatch.setattr(explorer, "open_pool", lambda _: contextlib.nullcontext(pool))
-        return explorer.explore(Settings(actions=[], **settings), Listener(), replay=replay, plan_only=plan_only)
+        return explorer.explore(
+            Settings(**{"actions": []} | settings), Listener(), replay=replay, plan_only=plan_only
+        )
 
     return run
 
@@ -427,6 +429,19 @@ def test_an_operator_that_only_sets_finalizers_passes_no_point(explore) -> None:
     report = explore(IdlePool({}))
     assert set(report.results.values()) == {"not reached"}
     assert ["no visible work" in doubt.reason for doubt in report.doubts] == [True]
+
+
+def test_a_panic_on_the_only_sample_is_a_finding(explore) -> None:
+    panic = replace(EXIT, output=["panic: nil map"])
+
+    class PanickingPool(LearningPool):
+        async def run(self, build_job: Callable[[], Job], *_: object, **__: object) -> Outcome:
+            job = build_job()
+            return Outcome(panic if job.point or job.settings.actions else None, trace=trace_of())
+
+    actions = [Action("apply", "the samples", [("", make("App", "web"))])]
+    report = explore(PanickingPool({}), actions=actions, creating_steps=1, directory="project")
+    assert [(finding.point.fault, finding.point.name) for finding in report.findings] == [("panic", "web")]
 
 
 class HangingPool(LearningPool):

@@ -364,6 +364,14 @@ def test_a_valid_example_is_preferred_to_a_fragment(root: Path) -> None:
     assert inference.infer(root, Configuration()).config.samples == ["examples/x/all.yaml"]
 
 
+def test_other_examples_are_alternatives_unless_the_samples_are_listed(root: Path) -> None:
+    write(root, {"examples/advanced.yaml": APP.replace("replicas: 1", "replicas: 3")})
+    assert [where for where, _ in inference.infer(root, Configuration()).settings.alternatives] == [
+        "examples/advanced.yaml"
+    ]
+    assert not inference.infer(root, Configuration(samples=["tests/app.yaml"])).settings.alternatives
+
+
 def test_a_variable_in_a_sample_is_filled_in_if_it_is_invalid() -> None:
     schema = {"type": "object", "properties": {"until": {"type": "string", "format": "date-time"}}}
     schema["properties"] |= {"size": {"type": "integer"}, "script": {"type": "string"}}

@@ -3,6 +3,8 @@
 import asyncio
 from collections.abc import Callable
 
+import pytest
+
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Call, Effect, Ref, Step, Trace
 from argosy.explore.run.job import Outcome
@@ -68,6 +70,25 @@ def test_a_sample_that_crashes_the_operator_is_set_aside_even_if_it_is_the_proje
     settings, _, _ = choose(operator, "App Db", "User Rule")
     assert list_kinds(settings.actions) == ["App", "Rule"]
     assert [obj["kind"] for obj in settings.crashing] == ["Db", "User"]
+
+
+@pytest.mark.parametrize(("error", "spec", "steps"), [("not found", "plain", 2), ("nil map", "cloud", 3)])
+def test_a_sample_that_lacks_something_is_replaced_but_not_one_with_a_bug(error: str, spec: str, steps: int) -> None:
+    cloud, changed, remote, plain = (
+        build("App") | {"spec": name} for name in ("cloud", "changed", "remote", "plain")
+    )
+    actions = [Action("apply", "", [("", obj)]) for obj in (cloud, changed, cloud)]
+    settings = Settings(actions=actions, creating_steps=1, alternatives=[("a.yaml", remote), ("b.yaml", plain)])
+
+    async def run(tried: Settings) -> Outcome:
+        app = tried.actions[0].objects[0][1]
+        errors = [f"ERROR my-app: {error}"] * (app != plain)
+        return Outcome(
+            trace=Trace([Step("start"), Step("apply", objects=[(refer("App"), app)])], lasting_errors=errors)
+        )
+
+    chosen = asyncio.run(Selection(settings, run, print).choose()).actions
+    assert (len(chosen), chosen[0].objects[0][1]["spec"], chosen[-1].objects[0][1]["spec"]) == (steps, spec, spec)
 
 
 def test_the_trial_runs_are_limited() -> None:
