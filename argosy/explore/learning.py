@@ -19,7 +19,7 @@ from argosy.explore.core.checks.kopf_handlers import find_abandoned_handlers
 from argosy.explore.core.checks.planning import plan_checks
 from argosy.explore.core.doubts import find_scenario_doubts
 from argosy.explore.core.findings import Failure
-from argosy.explore.core.handling import Handling, assess, find_uneven_handling
+from argosy.explore.core.handling import Handling, assess
 from argosy.explore.core.planning import plan_points
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import READS, Trace
@@ -140,7 +140,7 @@ class Learning:
             return doubts
         if self.job.settings.directory:  # Only a project's samples are known to be meant to work.
             doubts += find_abandoned_handlers(self.baseline.traces[-1])
-        return doubts + find_clean_doubts(self.baseline) + self.handling.doubts + find_uneven_handling(self.baseline)
+        return doubts + find_clean_doubts(self.baseline) + self.handling.doubts
 
     async def run(
         self,

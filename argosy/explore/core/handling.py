@@ -30,7 +30,7 @@ class Handling:
     unhandled: dict[str, str] = field(default_factory=dict)
     """The kinds for which the operator shows no work, each with a sentence that says so."""
     hindered: set[str] = field(default_factory=set)
-    """The kinds whose handling always fails, or is left to pods. They may be handled in part."""
+    """The kinds whose handling fails, varies or is left to pods. They may be handled in part."""
     doubts: list[Doubt] = field(default_factory=list)
     is_idle: bool = False
     """Whether the operator does nothing but set finalizers and keep kopf's records."""
@@ -80,21 +80,22 @@ def assess(baseline: Baseline, workload: JsonObject | None = None, *, is_project
     if handling.is_idle and not handling.doubts:
         reason = "The operator does no visible work: it only writes finalizers or kopf's own records."
         handling.doubts.append(Doubt(reason, _SAMPLE_REMEDY))
+    if uneven := _find_uneven(baseline, samples):
+        handling.hindered |= {ref.resource for ref in uneven}
+        reason = f"Only some clean runs handle {', '.join(map(str, uneven[:MAX_LISTED]))}, so little can be compared."
+        handling.doubts.append(Doubt(reason, "The operator may have a race. If it is only slow, raise --settle."))
     return handling
 
 
-def find_uneven_handling(baseline: Baseline) -> list[Doubt]:
-    """Return a doubt if a resource ends with a status or a finalizer in only some of the clean runs."""
-    ends = [dict(trace.steps[-1].objects) for trace in baseline.traces]
-    inputs = {edit.target for edit in baseline.traces[0].edits if is_custom(edit.target)}
-    uneven = [
-        str(ref)
-        for ref in sorted(inputs.intersection(*ends))
-        if len({bool(end[ref].get("status") or meta.finalizers(end[ref])) for end in ends}) > 1
-        and not baseline.is_ignored(ref, "status")
-    ]
-    reason = f"Only some of the clean runs handle {', '.join(uneven[:MAX_LISTED])}, so the result is not compared."
-    return [Doubt(reason, "The operator may have a race. If it is only slow, raise --settle.")] if uneven else []
+def _find_uneven(baseline: Baseline, samples: Collection[Ref]) -> list[Ref]:
+    """Return the samples that have a status or a finalizer after a step in only some of the clean runs."""
+    uneven = set()
+    for index in range(baseline.shared_steps):
+        states = [dict(trace.steps[index].objects) for trace in baseline.traces]
+        for ref in set(samples).intersection(*states):
+            if len({bool(state[ref].get("status") or meta.finalizers(state[ref])) for state in states}) > 1:
+                uneven.add(ref)
+    return sorted(ref for ref in uneven if not baseline.is_ignored(ref, "status"))
 
 
 def _find_lasting_errors(traces: Sequence[Trace], samples: Sequence[Ref], *, is_project: bool) -> dict[Ref, str]:

@@ -28,7 +28,7 @@ class Kind(NamedTuple):
     is_deleted: bool
     """Whether a step deletes it and leaves none of the scenario's custom resources, so that leftovers would show."""
     is_hindered: bool = False
-    """Whether its handling always fails or is left to pods, so that only a visible effect proves anything."""
+    """Whether its handling fails, varies or is left to pods, so that only a visible effect proves anything."""
 
 
 class FieldRow(NamedTuple):

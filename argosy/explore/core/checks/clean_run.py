@@ -79,16 +79,21 @@ def list_rejections(calls: Iterable[Call]) -> list[Call]:
 
 def describe_rejection(call: Call) -> str:
     """Describe a refused request as a clause that quotes the API server."""
-    request = f"the operator's request to {call.verb} {str(call.target).rstrip('/ ')}"
+    request = f"the operator's request to {call.verb} {_describe_target(call.target)}"
     if is_denial(call.message):
         return f"RBAC denies {request}: {call.message}"
     return f"{request} is rejected with {call.code}: {call.message}"
 
 
+def _describe_target(ref: Ref) -> str:
+    """Describe the object of a request, whose name may be unknown."""
+    return str(ref) if ref.name else ref.kind + f" in {ref.namespace}" * bool(ref.namespace)
+
+
 def describe_repeated_errors(calls: Iterable[Call]) -> list[str]:
     """Return a sentence for each write that has failed in the same way several times, and has not succeeded since."""
     return [
-        f"The operator's request to {verb} {ref} gets a {codes[-1]} {count} times."
+        f"The operator's request to {verb} {_describe_target(ref)} gets a {codes[-1]} {count} times."
         for (verb, ref), codes in _list_failed_writes(calls).items()
         if (count := codes.count(codes[-1])) > 1
     ][:MAX_LISTED]

@@ -39,7 +39,9 @@ def select_leftovers(
     for ref in sorted(created & objects.keys()):
         obj = objects[ref]
         is_kept = holds_data(baseline.names.of(ref, trace), baseline) or is_record(ref, obj) or asks_to_keep(obj)
-        if not (is_kept or meta.is_deleting(obj) or baseline.is_ignored(ref) or _has_valid_owner(ref, obj, trace)):
+        if is_kept or meta.is_deleting(obj) or baseline.is_ignored(ref):
+            continue
+        if not _has_valid_owner(ref, obj, trace) or _is_held_by_others(baseline, trace, ref, objects):
             yield ref
 
 
@@ -48,9 +50,28 @@ def asks_to_keep(obj: JsonObject) -> bool:
     return bool(_KEEP.search(repr([obj.get("spec"), meta.annotations(obj)])))
 
 
+def _is_held_by_others(baseline: Baseline, trace: Trace, ref: Ref, objects: Mapping[Ref, JsonObject]) -> bool:
+    """Return whether a custom resource's child remains only because someone else's object is its owner too.
+
+    The garbage collector waits for all owners, although an operator may expect it to act when any of them is gone.
+    """
+    created = {item.target for item in trace.effects if item.action == "created"}
+    alive = (key for key, obj in objects.items() if not meta.is_deleting(obj))
+    foreign = {key for key in alive if key not in created and not is_custom(key)}
+    if not foreign.issuperset(_list_owners(objects[ref], trace)):
+        return False
+    clean = baseline.traces[0]
+    stable = baseline.names.of(ref, trace)
+    versions = (obj for step in clean.steps for key, obj in step.objects if baseline.names.of(key, clean) == stable)
+    return any(owner and is_custom(owner) for obj in versions for owner in _list_owners(obj, clean))
+
+
+def _list_owners(obj: JsonObject, trace: Trace) -> list[Ref | None]:
+    return [trace.uids.get(str(owner.get("uid"))) for owner in meta.owner_references(obj)]
+
+
 def _has_valid_owner(ref: Ref, obj: JsonObject, trace: Trace) -> bool:
     """Return whether an object is left to the garbage collector, which ignores a cluster-scoped object's namespaced
     owners.
     """
-    owners = (trace.uids.get(str(owner.get("uid"))) for owner in meta.owner_references(obj))
-    return any(ref.namespace or owner is None or not owner.namespace for owner in owners)
+    return any(ref.namespace or owner is None or not owner.namespace for owner in _list_owners(obj, trace))

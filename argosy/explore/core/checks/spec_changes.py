@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 from argosy.explore.core.checks.named_objects import INVENTED_NAME, invent_reference
@@ -39,7 +39,15 @@ _KNOWN_VALUES: Final[dict[tuple[str, str], Any]] = {
     ("image", "string"): "example.com/explore:1",
     ("version", "string"): "1.0.0",
 }
-_KNOWN_ENUMS: Final = (("IfNotPresent", "Always"), ("ClusterIP", "NodePort"), ("info", "debug"), ("true", "false"))
+_PULL_POLICIES: Final = ("IfNotPresent", "Always")
+_KNOWN_ENUMS: Final = (("ClusterIP", "NodePort"), ("info", "debug"), ("true", "false"))
+_POLICIES: Final = {"pull": _PULL_POLICIES, "restart": ("Always", "OnFailure")}
+"""The values of the fields with these words in their names."""
+_DESCRIBED_CHOICES: Final = re.compile(
+    r"(?:one of|values are):?((?:,? (?:or |and )?[\"'`]?\w+[\"'`]?)+)(?:\.|$)", re.I
+)
+_COUPLED: Final = re.compile(r"host(Process|PID|Users)|privileged|allowPrivilegeEscalation|shareProcessNamespace")
+"""Matches the switches of a pod that are valid only with certain values of other fields."""
 Path = tuple[str, ...]
 
 
@@ -132,9 +140,10 @@ def is_certainly_valid(change: Change, schema: JsonObject) -> bool:
     """Return whether a change picks one of a field's few values, so that the operator must be able to apply it."""
     for name in change.path:
         schema = _schema_of(schema, name)
-    is_pull_policy = change.path[-1].lower().endswith("pullpolicy") and change.value in _KNOWN_ENUMS[0]
+    is_pull_policy = change.path[-1].lower().endswith("pullpolicy") and change.value in _PULL_POLICIES
     is_listed = change.value is not None and change.value in (schema.get("enum") or ())
-    return isinstance(change.value, bool) or is_listed or is_pull_policy
+    is_switch = isinstance(change.value, bool) and not _COUPLED.fullmatch(change.path[-1])
+    return is_switch or is_listed or is_pull_policy
 
 
 def _schema_of(parent: JsonObject, name: str) -> JsonObject:
@@ -177,7 +186,7 @@ def _vary_object(path: Path, value: JsonObject, schema: JsonObject, new_depth: i
 def _list_other_values(path: Path, value: Any, schema: JsonObject) -> list[Any]:
     if isinstance(value, bool):
         return [not value]
-    if choices := schema.get("enum") or next((each for each in _KNOWN_ENUMS if value in each), None):
+    if choices := schema.get("enum") or _guess_choices(path[-1], value, schema):
         return [choice for choice in choices if choice not in (value, "", None)][:2]
     if isinstance(value, int | float):
         step = schema.get("multipleOf", 1)
@@ -192,6 +201,17 @@ def _list_other_values(path: Path, value: Any, schema: JsonObject) -> list[Any]:
     if _LAST_NUMBER.search(value):
         return [_LAST_NUMBER.sub(lambda number: str(int(number[0]) + 1), value)]
     return [] if "\n" in value else [f"{value}x"]
+
+
+def _guess_choices(name: str, value: Any, schema: JsonObject) -> Sequence[str]:
+    """Return the values that a field without an enum seems to allow, going by its name or its description."""
+    listed = _DESCRIBED_CHOICES.search(" ".join(str(schema.get("description", "")).split()))
+    described = re.findall(r"\b(?!or\b|and\b)\w+", listed[1]) if listed and "," in listed[1] else []
+    named = (choices for word, choices in _POLICIES.items() if word in name.lower())
+    found = next((each for each in (*named, *_KNOWN_ENUMS, described) if value in each), ())
+    if not found and value in _PULL_POLICIES:
+        return _PULL_POLICIES if value != "Always" else [value]  # Many unrelated policies have this value.
+    return found
 
 
 def _invent_value(name: str, schema: JsonObject) -> Any:

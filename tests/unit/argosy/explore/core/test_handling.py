@@ -6,7 +6,7 @@ from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks.inputs import aim
 from argosy.explore.core.checks.kopf_handlers import list_unresolved
 from argosy.explore.core.checks.logs import find_recurring
-from argosy.explore.core.handling import assess, find_uneven_handling
+from argosy.explore.core.handling import assess
 from argosy.explore.core.overview import is_vacuous, list_kinds
 from argosy.explore.core.report import Report
 from argosy.explore.core.trace import Call, Edit, Effect, Trace
@@ -89,9 +89,9 @@ def test_work_in_copies_of_the_operator_is_a_doubt(
 
 def test_a_resource_that_only_some_runs_handle_is_a_doubt() -> None:
     traces = [run(WATCH, status=status) for status in ({"phase": "Ready"}, {"phase": "Up"}, {})]
-    for trace in traces:
-        trace.steps.pop()
-    assert find_uneven_handling(Baseline(traces)) and not find_uneven_handling(Baseline(traces[:2]))
+    handling = assess(Baseline(traces))
+    assert (handling.hindered, len(handling.doubts)) == ({APP.resource}, 1)
+    assert not assess(Baseline(traces[:2])).doubts
 
 
 @pytest.mark.parametrize(

@@ -74,6 +74,20 @@ def test_a_deletion_leaves_only_what_is_rightly_kept(child: dict, spec: dict, is
     assert plan(trace) == found
 
 
+@pytest.mark.parametrize(("was_child", "found"), [(True, ["leftover"]), (False, [])])
+def test_a_child_that_a_second_owner_keeps_alive_is_a_leftover(was_child: bool, found: list[str]) -> None:
+    app, leader = make("App", "web"), make("Pod", "leader")
+    owners = [{"uid": obj["metadata"]["uid"]} for obj in (leader, app)]
+    before, after = (make("Pod", "helper", {"ownerReferences": owners[:count]}) for count in (1 + was_child, 1))
+    trace = trace_of([app, leader, before], [leader, after], effects=[Effect("created", 1, ref_of(before))])
+    trace.edits = [Edit("create", 1, ref("App", "web"), app), Edit("delete", 2, ref("App", "web"), {})]
+    assert plan(trace) == found
+
+
+def test_a_switch_that_needs_another_field_may_be_rejected() -> None:
+    assert not is_certainly_valid(Change(("windowsOptions", "hostProcess"), True), {})
+
+
 @pytest.mark.parametrize(("value", "is_valid"), [(True, True), ("a", True), ("b", False), (1, False), (None, False)])
 def test_only_a_listed_value_is_certainly_valid(value: object, is_valid: bool) -> None:
     assert is_certainly_valid(Change(("mode",), value), {"properties": {"mode": {"enum": ["a"]}}}) == is_valid
