@@ -1,12 +1,17 @@
-"""Finds the plain manifests beside a sample that it needs, such as its Secret or the Deployment that it selects."""
+"""Finds the plain manifests beside a sample that it needs, such as its Secret or the Deployment that it selects.
+
+It also builds the StorageClasses that a sample expects of its author's cluster.
+"""
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from argosy.control_plane.apiserver.bootstrap.objects import default_storage_classes
 from argosy.explore.project.installation import WORKLOADS, find_scope
 from argosy.explore.project.repository import Repository
 from argosy.objects import meta
@@ -15,6 +20,8 @@ from argosy.objects.types import JsonObject
 _DATA: Final = ("Secret", "ConfigMap")
 _PODS: Final = (*WORKLOADS, "Pod")
 _TARGETS: Final = (*_PODS, "Service", "ServiceAccount", "PersistentVolumeClaim")
+_CLASS_FIELD: Final = re.compile(r"storage_?class_?(name)?$")
+_CLASS_NAME: Final = re.compile(r"[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?")
 
 
 def find_files(
@@ -39,6 +46,20 @@ def find_files(
             found.append(path)
             fields = unmet
     return found
+
+
+def build_storage_classes(objects: Sequence[JsonObject], existing: Sequence[JsonObject]) -> list[JsonObject]:
+    """Return a StorageClass like the default one for each that the objects name, unless it exists or has PVs."""
+    (default,) = default_storage_classes()
+    known = {meta.name(obj) for obj in (default, *existing) if obj["kind"] == "StorageClass"}
+    known |= {meta.spec(obj).get("storageClassName", "") for obj in existing if obj["kind"] == "PersistentVolume"}
+    names = set()
+    for field, value in (field for obj in objects for field in _list_fields(meta.spec(obj))):
+        is_storage = field.endswith(("storage", "persistence")) and isinstance(value, dict)
+        name = value.get("class") or value.get("className") if isinstance(value, dict) else value
+        if (is_storage or _CLASS_FIELD.search(field)) and isinstance(name, str) and _CLASS_NAME.fullmatch(name):
+            names.add(name)
+    return [default | {"metadata": {"name": name}} for name in sorted(names - known)]
 
 
 def _list_fields(value: object, name: str = "") -> Iterator[tuple[str, object]]:

@@ -223,7 +223,9 @@ def build_scenario(
     given |= {Identity("Namespace", "", each.namespace) for each in others}
     late = {Identity("Namespace", "", meta.namespace(obj)): identify(obj) for wave in waves[1:] for _, obj in wave}
     late = {name: sample for name, sample in late.items() if name in others and name not in given}
-    made_up, placeholders = _plan_placeholders(objects, [*installed, *(obj for _, obj in others.values())], crds)
+    needed = [obj for _, obj in others.values()]
+    made_up, placeholders = _plan_placeholders(objects, [*installed, *needed], crds)
+    made_up += companions.build_storage_classes([*needed, *(obj for _, obj in objects)], [*installed, *needed])
     setup = [
         Action("apply", "what the samples need", list(others.values())),
         Action("create", "what the samples name", [("a placeholder", obj) for obj in made_up], is_optional=True),

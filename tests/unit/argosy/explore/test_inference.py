@@ -415,3 +415,17 @@ def test_the_remedy_for_an_early_exit_fits_its_cause(line: str, has_pod: bool, r
         require_trace(
             outcome, "fails", Settings(actions=[], operator="op", directory="/", workload={} if has_pod else None)
         )
+
+
+@pytest.mark.parametrize(
+    ("field", "names"),
+    [
+        ("volumes: [{storageClassName: fast}, {storageClass: local-path}, {storageClass: ''}]", ["fast"]),
+        ("storage: {class: fast}, ingress: {class: nginx}", ["fast"]),
+        ("storage: ephemeral", []),
+    ],
+)
+def test_a_storage_class_that_a_sample_names_exists(root: Path, field: str, names: list[str]) -> None:
+    write(root, {"examples/the-simple-one.yaml": APP.replace("login: admin", field)})
+    classes = inference.infer(root, Configuration()).list_installed("StorageClass")
+    assert [each["metadata"] for each in classes] == [{"name": name} for name in names]
