@@ -50,6 +50,10 @@ def find_files(
 
 def build_storage_classes(objects: Sequence[JsonObject], existing: Sequence[JsonObject]) -> list[JsonObject]:
     """Return a StorageClass like the default one for each that the objects name, unless it exists or has PVs."""
+    rules = (rule for obj in existing if obj["kind"] == "ClusterRole" for rule in obj.get("rules") or ())
+    own = (rule for rule in rules if "storageclasses" in (rule.get("resources") or ()))
+    if any({"create", "*"} & set(rule.get("verbs") or ()) for rule in own):
+        return []  # The names may be those of the classes that the operator creates.
     (default,) = default_storage_classes()
     known = {meta.name(obj) for obj in (default, *existing) if obj["kind"] == "StorageClass"}
     known |= {meta.spec(obj).get("storageClassName", "") for obj in existing if obj["kind"] == "PersistentVolume"}

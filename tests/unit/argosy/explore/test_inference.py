@@ -429,3 +429,6 @@ def test_a_storage_class_that_a_sample_names_exists(root: Path, field: str, name
     write(root, {"examples/the-simple-one.yaml": APP.replace("login: admin", field)})
     classes = inference.infer(root, Configuration()).list_installed("StorageClass")
     assert [each["metadata"] for each in classes] == [{"name": name} for name in names]
+    role = BINDING.replace("RoleBinding", "ClusterRole") + "rules: [{resources: [storageclasses], verbs: [create]}]"
+    write(root, {"deploy/role.yaml": role})
+    assert not inference.infer(root, Configuration()).list_installed("StorageClass")
