@@ -14,6 +14,7 @@ from argosy.lookup.resource_names import NODES, PODS
 from argosy.objects import errors
 from argosy.sdk.results import ObjectList
 from argosy.tasks import background
+from argosy.tasks.slices import SLICE_ITEMS
 from argosy.work_queue import run_workers
 from tests.scene import scene, virtual_time
 from tests.unit.argosy.operators.harness import World
@@ -200,8 +201,10 @@ async def test_an_informer_lists_again_after_a_bug_and_lets_others_run_during_a_
     source = Mock(plural="pods", client=None, list=AsyncMock(side_effect=[KeyError, page]), pause=asyncio.sleep)
     informer = Informer(source, world.host)
     running = asyncio.create_task(informer.run())
-    for size in (500, 1000):
+    sizes = set()
+    for _ in range(50):
         await asyncio.sleep(0)
-        assert (len(informer), informer.has_synced) == (size, False)
+        sizes.add((len(informer), informer.has_synced))
+    assert sizes == {*((size, False) for size in range(0, 1100, SLICE_ITEMS)), (1100, True)}
     assert [call.kwargs["resource_version"] for call in source.list.call_args_list] == ["0", ""]
     await background.cancel_and_wait(running)
