@@ -24,6 +24,8 @@ MISSING: Final = re.compile(
     r"not ?found|does not exist|no match(es|ing)|credentials|missing .{0,20}(secret|config ?map)", re.IGNORECASE
 )
 """Matches the errors about an object that the scenario lacks."""
+EXCEPTION: Final = re.compile(r"^[\w.]+(Error|Exception)(:|$)")
+"""Matches the last line of a traceback."""
 _PHASE: Final = re.compile(r"status\.\w*(phase|state|status|health)", re.IGNORECASE)
 _CONDITION: Final = re.compile(r"status\.conditions\[(.*)\]\.status")
 _ERROR: Final = re.compile(r"error|fail(?!over)|invalid|degraded|stalled", re.IGNORECASE)

@@ -13,7 +13,7 @@ import msgspec
 
 from argosy.base.verdict import Doubt
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.health import MAX_MESSAGE_CHARS
+from argosy.explore.core.health import EXCEPTION, MAX_MESSAGE_CHARS
 from argosy.explore.core.trace import Ref, Trace
 from argosy.objects import meta
 from argosy.recording.text_redaction import redact_text
@@ -52,7 +52,15 @@ def list_unresolved(lines: Iterable[str]) -> list[str]:
 
     Only the log shows that for timers, daemons and event handlers.
     """
-    latest = {found[1]: text for text in lines if (found := _OUTCOME.search(text))}
+    latest: dict[str, str] = {}
+    unexplained = None
+    for text in lines:
+        if found := _OUTCOME.search(text):
+            latest[found[1]] = text
+            unexplained = found if text.endswith("Will retry.") else None
+        elif unexplained and EXCEPTION.match(text):  # Older releases of kopf have the error only in the traceback.
+            latest[unexplained[1]] = f"{unexplained.string} {text}"
+            unexplained = None
     return list(filter(is_failure, latest.values()))
 
 

@@ -21,7 +21,6 @@ MAX_WORDS: Final = 16
 MAX_QUOTED_CHARS: Final = 400
 ROUTINE: Final = re.compile(r"has been modified|already exists|Operation cannot be fulfilled|leaderelection")
 _PANIC: Final = re.compile(r"""(^|["' ])panic: |Observed a panic|panicked at|(?i:recovered from (a )?panic)""")
-_EXCEPTION: Final = re.compile(r"^[\w.]+(Error|Exception)(:|$)")
 _ERROR: Final = re.compile(r"""\bERROR\b|(?i:^error\b|(level|severity)"?[=:] ?"?error)|^E\d{4} """)
 _WAITING: Final = re.compile(r"failed temporarily|not (yet )?(ready|available|running)|waiting for", re.IGNORECASE)
 _WORD: Final = re.compile(r"(?<![\w-])[A-Za-z]{4,}(?![\w-])")
@@ -37,7 +36,7 @@ def is_panic(text: str) -> bool:
 
 def is_error(text: str) -> bool:
     """Return whether a line is logged as an error or ends a traceback, and is not due to a routine race."""
-    return bool(_ERROR.search(text) or _EXCEPTION.match(text)) and not ROUTINE.search(text)
+    return bool(_ERROR.search(text) or health.EXCEPTION.match(text)) and not ROUTINE.search(text)
 
 
 def is_excused(text: str) -> bool:
@@ -81,7 +80,7 @@ def count_recurring(lines: Iterable[Line], now_s: float) -> list[tuple[str, int]
         is_recent = last_s - first_s >= RECENT_SHARE * (now_s - first_s)
         if gaps and is_recent and now_s - last_s <= MAX_SILENT_GAPS * max(gaps) + 1:
             found.append((group[-1][1], len(gaps) + 1))
-    return sorted(found, key=lambda item: not _EXCEPTION.match(item[0]))
+    return sorted(found, key=lambda item: not health.EXCEPTION.match(item[0]))
 
 
 def describe(fault: str, step: int, texts: Sequence[str]) -> Failure:

@@ -115,6 +115,11 @@ def test_a_timer_fails_until_it_succeeds_for_the_same_object() -> None:
     assert list_unresolved([TIMER, success]) == []
 
 
+def test_a_failure_without_a_message_is_quoted_with_its_exception() -> None:
+    failure = "[default/web] Timer 'check' failed with an exception. Will retry."
+    assert list_unresolved([failure, "Traceback:", "KeyError: 1", "OSError: 2"]) == [f"{failure} KeyError: 1"]
+
+
 def test_two_attempts_of_a_kopf_handler_are_a_recurring_error() -> None:
     lines = [(at_s, text) for at_s in (0, 60) for text in (TIMER, "KeyError: 'key'")]
     assert find_recurring(lines, 76) == ["KeyError: 'key'", TIMER]
