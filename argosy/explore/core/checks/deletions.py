@@ -56,7 +56,9 @@ def find_remains(
     extra = {item.target for item in found if item.aspect == "count" and int(item.actual) > int(item.expected)}
     changed = {(item.target, item.path) for item in runs.compare(before.step, listed, trace)}
     # An object that the operator updates on the deletion, such as a shared table, is kept on purpose.
-    extra -= {target for target, _ in changed}
+    # The garbage collector, however, is the one that takes the sample off an object with further owners.
+    owned = {runs.names.of(ref, trace) for ref, obj in listed if meta.owner_references(obj)}
+    extra -= {target for target, path in changed if target not in owned or "ownerReferences" not in path}
     has_other_kinds = any(edit.target.resource != sample.target.resource for edit in others)
     for ref in select_leftovers(runs, trace, created, objects):
         is_named = _mentions(f"{ref.name} {meta.labels(objects[ref])}", own)

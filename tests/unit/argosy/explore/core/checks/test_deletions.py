@@ -63,6 +63,18 @@ def test_only_what_stems_from_the_deleted_sample_remains(before, after, without,
     assert [found in problem.detail for problem in problems] == [True] * bool(found)
 
 
+def test_a_child_remains_although_the_garbage_collector_has_updated_its_owners() -> None:
+    leader = make("Pod", "leader")
+    owners = [{"name": obj["metadata"]["name"], "uid": obj["metadata"]["uid"]} for obj in (leader, WEB)]
+    before, after = (make("Pod", "helper", {"ownerReferences": owners[:count]}) for count in (2, 1))
+    trace = install([WEB, leader], before)
+    usual = Baseline([trace])
+    reference = Expected(Baseline([install([leader])], usual=usual), -1)
+    objects = {ref_of(obj): obj for obj in (leader, after)}
+    (problem,) = find_remains(objects, trace, trace.edits[0], Expected(usual, 1), reference)
+    assert problem.target == ref_of(after)
+
+
 def test_a_single_deletion_shows_which_kind_fails_to_clean_up() -> None:
     refs = ref_of(WEB), Ref("Db", "dbs.example.com", "default", "db")
     web, db = (aim("deletion", 1, ref) for ref in refs)
