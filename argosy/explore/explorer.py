@@ -200,6 +200,9 @@ class _Exploration:
         report.points = list(dict.fromkeys([*planned, *found, *sorted(self._owed, key=str)]))
         report.steps = [str(step) for step in baseline.steps]
         report.scenario_doubts = self._learning.find_doubts()
+        if replay and replay.is_injected and (racy := baseline.list_varying_effects()):
+            reason = f"The clean runs create or delete {racy[0]} unequally often, which can hide the finding."
+            report.scenario_doubts.append(Doubt(reason, "Fix that race first, or exclude the kind with --ignore."))
         report.kinds = list_kinds(baseline.traces[0], self._learning.handling)
         report.is_operator_idle = self._learning.handling.is_idle
         report.varying_fields = baseline.list_varying_fields()

@@ -76,6 +76,12 @@ class Baseline:
     def _is_unstable(self, ref: Ref) -> bool:
         return len({_count_of(state, ref) for state in self._states[-1]}) > 1
 
+    def list_varying_effects(self) -> list[str]:
+        """Return the objects that the clean runs create or delete unequally often. The highest count is tolerated."""
+        counts = [self._count(trace.effects, trace) for trace in self.traces]
+        keys = {key for count in counts for key in count if key[0] != "rolled out" and not self.is_ignored(key[1])}
+        return sorted({str(key[1]) for key in keys if len({count[key] for count in counts}) > 1})
+
     def list_varying_fields(self) -> list[str]:
         """Return the fields that are not compared because they differ between the clean runs."""
         return sorted(f"{ref}: {path}" for ref, path in self._varying)

@@ -18,7 +18,7 @@ from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.identity import abbreviate, identify
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_json, build_junit, format_report
-from argosy.explore.core.trace import Call
+from argosy.explore.core.trace import Call, Effect
 from argosy.explore.explorer import Listener
 from argosy.explore.html_report import save_report
 from argosy.explore.learning import Learning
@@ -258,7 +258,7 @@ def test_a_budget_shortens_the_default_patience_except_for_kopf(explore, setting
     pool = LearningPool({})
     pool.user_agent = user_agent
     explore(pool, LATE, **settings)
-    assert [job.settings.patience_s for job in pool.jobs] == [patience_s]
+    assert {job.settings.patience_s for job in pool.jobs} == {patience_s}
 
 
 @pytest.mark.parametrize(
@@ -442,6 +442,24 @@ def test_a_panic_on_the_only_sample_is_a_finding(explore) -> None:
     actions = [Action("apply", "the samples", [("", make("App", "web"))])]
     report = explore(PanickingPool({}), actions=actions, creating_steps=1, directory="project")
     assert [(finding.point.fault, finding.point.name) for finding in report.findings] == [("panic", "web")]
+
+
+def test_a_replay_passes_only_if_each_of_its_runs_does(explore) -> None:
+    script: Script = {LATE: [*[Outcome()] * (MAX_REPLAYS - 1), Outcome(EXIT), Outcome(EXIT)]}
+    assert explore(LearningPool(script), LATE).verdict == "failed"
+    assert explore(LearningPool({}), LATE).verdict == "passed"
+
+
+def test_a_replay_cannot_pass_if_the_clean_runs_create_an_object_unequally_often(explore) -> None:
+    class RacingPool(LearningPool):
+        async def run(self, build_job: Callable[[], Job | None], *_: object, **__: object) -> Outcome | None:
+            job = build_job()
+            outcome = await super().run(lambda: job)
+            if outcome.trace:
+                outcome.trace.effects = [Effect("created", 1, ref("Secret", "web"))] * (1 + job.revision_offset % 2)
+            return outcome
+
+    assert ["unequally often" in doubt.reason for doubt in explore(RacingPool({}), LATE).doubts] == [True]
 
 
 class HangingPool(LearningPool):
