@@ -31,6 +31,7 @@ CHECKS: Final[dict[str, tuple[str, ...]]] = {
         "rejected",
         "stuck-deletion",
         "error-status",
+        "misspelled-field",
         "panic",
         "logged-error",
         "leftover",

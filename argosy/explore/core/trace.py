@@ -61,6 +61,8 @@ class Call(Struct, frozen=True):
     """Why the API server refused the request. It is empty for a dry run and for routine errors, such as NotFound."""
     is_marker: bool = False
     """Whether the change concerns only finalizers and kopf's own records, which shows no work."""
+    unknown_fields: tuple[str, ...] = ()
+    """The paths that the API server has dropped from a write."""
 
 
 class Edit(Struct, frozen=True):

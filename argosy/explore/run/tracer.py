@@ -18,6 +18,7 @@ from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, Req
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchItem, WatchResult
 from argosy.explore.core.checks import kopf_handlers
 from argosy.explore.core.checks.clean_run import is_denial
+from argosy.explore.core.checks.misspellings import read_unknown_fields
 from argosy.explore.core.trace import LEASES, READS, Call, Edit, Effect, Ref, Trace, is_bookkeeping
 from argosy.explore.run.objects import ClusterObjects, ref_of, resource_name
 from argosy.host import RealClock
@@ -297,6 +298,7 @@ def _describe_call(request: ApiRequest, step: int, at_s: float, code: int, chang
         code,
         at_s=at_s,
         is_change=bool(changed),
+        unknown_fields=read_unknown_fields(request.warnings) if code < 400 else (),
         can_conflict=has_version and request.verb in ("update", "patch", "delete"),
         can_be_stale=request.verb in READS and request.options.resource_version == "0",
     )

@@ -18,6 +18,7 @@ from argosy.explore.core.checks import logs
 from argosy.explore.core.checks.inputs import aim
 from argosy.explore.core.checks.kopf_handlers import list_failing_handlers
 from argosy.explore.core.checks.leftovers import find_leftovers
+from argosy.explore.core.checks.misspellings import find_misspellings
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import DEFINITIONS, READS, Call, Ref, Step, Trace
 from argosy.objects import meta
@@ -33,6 +34,8 @@ _EXPECTED: Final = re.compile(
 )
 """Matches the rejections that a correct operator gets in a race, such as a JSON patch whose test fails."""
 _BUILT_IN_FINALIZER: Final = re.compile(r"(.*\.)?kubernetes\.io/.*|foregroundDeletion|orphan")
+_SILENT: Final = ("leftover", "write-loop", "misspelled-field")
+"""The problems that an operator does not log."""
 Snapshot = Mapping[Ref, JsonObject]
 
 
@@ -153,9 +156,12 @@ def find_stuck_deletions(objects: Snapshot) -> Iterator[Problem]:
 
 
 def find_problems(trace: Trace, step: int, objects: Snapshot) -> Iterator[Problem]:
-    """Yield the rejections, stuck deletions and error statuses at the end of a step."""
+    """Yield the rejections, stuck deletions, misspelled fields and error statuses at the end of a step."""
     yield from find_rejections(trace, (call for call in trace.calls if call.step == step), objects)
     yield from find_stuck_deletions(objects)
+    for ref, path, known in find_misspellings((call for call in trace.calls if call.step == step), objects):
+        detail = f"the API server drops {path} from the operator's writes to {ref}, because the CRD calls it {known}"
+        yield Problem("misspelled-field", ref, detail, path)
     changed = {call.target for call in trace.calls if call.is_change}
     for ref, obj in objects.items():
         if ref in changed and health.is_custom(ref):
@@ -200,7 +206,7 @@ def plan_clean_points(baseline: Baseline, *, has_assertions: bool) -> list[Point
     points: dict[tuple[str, str], Point] = {}
     for trace in baseline.traces:
         suspicions = list(_find_suspicions(baseline, trace))
-        explained = {step for step, problem in suspicions if problem.fault not in ("leftover", "write-loop")}
+        explained = {step for step, problem in suspicions if problem.fault not in _SILENT}
         for fault, step in logs.find_suspicious_steps(trace).items():
             # A rejection or an error status is usually logged too, and is reported only once.
             if step < baseline.shared_steps and (fault == "panic" or not (has_assertions or step in explained)):

@@ -11,6 +11,7 @@ from argosy.explore.core.checks.clean_run import (
     plan_clean_points,
 )
 from argosy.explore.core.checks.kopf_handlers import find_abandoned_handlers
+from argosy.explore.core.checks.misspellings import read_unknown_fields
 from argosy.explore.core.checks.planning import plan_checks
 from argosy.explore.core.trace import Call, Edit, Effect, Ref, Trace
 from tests.unit.argosy.explore.core.traces import make, ref, trace_of
@@ -139,6 +140,22 @@ def test_a_deletion_that_is_stuck_anyway_is_not_blamed_on_another_actor(is_stuck
     trace.edits = [Edit("create", 1, APP, app)]
     faults = [point.fault for point in plan_checks(Baseline([trace]), has_upgrade=False)]
     assert ("foreign-finalizer" in faults) != is_stuck
+
+
+@pytest.mark.parametrize(
+    ("path", "status", "found"),
+    [
+        ("status.updated_at", {}, ["misspelled-field"]),
+        ("status.updated_at", {"updatedAt": "now"}, []),
+        ("status.create_fn", {}, []),
+    ],
+)
+def test_a_dropped_field_counts_if_the_crd_spells_it_differently(path: str, status: dict, found: list[str]) -> None:
+    schema = {"properties": {"status": {"properties": {"updatedAt": {}}}}}
+    versions = [{"name": "v1", "schema": {"openAPIV3Schema": schema}}]
+    crd = make("CustomResourceDefinition", APP.resource, spec={"versions": versions})
+    write = Call(1, "patch", APP, "status", unknown_fields=read_unknown_fields([f'unknown field "{path}"', "old"]))
+    assert check(trace_of([crd, make("App", "web", status=status)], calls=[write])) == found
 
 
 def test_a_kopf_handler_that_still_fails_at_the_end_is_a_doubt() -> None:
