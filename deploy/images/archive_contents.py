@@ -68,8 +68,8 @@ def validate_archive(path: str) -> list[str]:
             )
         if image.name.endswith(":latest"):
             notes.append(
-                f"pods will still pull {image.name} from its registry, because the tag latest implies "
-                "imagePullPolicy Always; use another tag, or set imagePullPolicy: IfNotPresent"
+                f"unless they set another imagePullPolicy, pods will still pull {image.name} from its registry, "
+                "because the tag latest implies Always; use another tag, or set imagePullPolicy: IfNotPresent"
             )
     return notes
 
