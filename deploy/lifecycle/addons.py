@@ -275,8 +275,8 @@ async def _delete(api: Client, reference: ObjectReference) -> bool:
     return True
 
 
-async def _delete_crd(api: Client, name: str, finalizers: Sequence[str]) -> str:
-    """Delete an add-on's CRD if Argosy installed it and it has no objects, and return an empty string.
+async def _delete_crd(api: Client, name: str, finalizers: Sequence[str]) -> str | None:
+    """Delete an add-on's CRD if Argosy installed it and it has no objects. Return None until it is gone, then "".
 
     If it still has objects, keep it, remove the add-on's `finalizers` from them, and return `NAME (COUNT)`. Raises
     ApiError.
@@ -295,6 +295,7 @@ async def _delete_crd(api: Client, name: str, finalizers: Sequence[str]) -> str:
             return f"{name} ({len(found)})"
         if is_managed_by_argosy(crd):
             await api.customresourcedefinitions.delete(name)
+            return None
     return ""
 
 
