@@ -212,8 +212,8 @@ async def _clean_up(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]
                     partial(_delete, api, reference), f"{reference[3]} is not deleted", READY_TIMEOUT_S
                 )
             for kind in item.crd_names:
-                attempt = partial(_delete_crd, api, kind, item.finalizers)
-                stays.append(await bring_up.retry_until_done(attempt, f"{kind} are not deleted", READY_TIMEOUT_S))
+                delete = partial(_delete_crd, api, kind, item.finalizers)
+                stays.append(await bring_up.retry_until_done(delete, f"{kind} are not deleted", READY_TIMEOUT_S))
             if item.required_program == "nginx" and all(other.required_program != "nginx" for other in kept):
                 for number in range(1, before.apiservers + 1):
                     shutil.rmtree(layout.ingress_dir(number), ignore_errors=True)
