@@ -163,7 +163,8 @@ class LeaderElector:
             if self.leader not in ("", self._config.identity):
                 return
             spent_s = left_s - self.leads_for_s
-            pause_s = max(0.0, pause_s - spent_s)
+            # Attempts get closer as the deadline nears, so that a server that is back just in time is not missed.
+            pause_s = min(max(0.0, pause_s - spent_s), max(self.leads_for_s / 4, pause_s / 10))
 
     async def _try_acquire_or_renew(self, limit_s: float) -> bool:
         """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails."""

@@ -83,6 +83,21 @@ async def test_a_leader_cut_off_stops_before_another_begins() -> None:
     await stop(first, second)
 
 
+@pytest.mark.parametrize("margin_s", [0.3, 1.0, 1.7])
+@scene(virtual_time)
+async def test_a_server_that_is_back_just_before_the_deadline_keeps_the_leader(*, margin_s: float, caplog) -> None:
+    world = ElectionHarness()
+    await world.start()
+    first = world.start_candidate("a")
+    await asyncio.sleep(11)
+    world.api.fail = lambda _verb, _resource, _obj: errors.unavailable("away")
+    await asyncio.sleep(world.electors["a"].leads_for_s - margin_s)
+    world.api.fail = lambda _verb, _resource, _obj: None
+    await asyncio.sleep(30)
+    assert (world.leading, "lost the lease" in caplog.text) == (["a"], False)
+    await stop(first)
+
+
 @scene(virtual_time)
 async def test_api_outage_shorter_than_the_renew_deadline_keeps_the_leader() -> None:
     world = ElectionHarness()
