@@ -305,14 +305,20 @@ class CacheFeeder:
         belongs.
         """
         listing = _Listing()
-        async for page in self._store.iter_pages(prefix):
+        pages = self._store.iter_pages(prefix)
+        page = await anext(pages)
+        while True:
             listing.revision = page.revision
             if cache is None and page.newest is not None:
                 self._newest.record_listed(page.newest)
             for key, why in page.undecryptable.items():
                 self._mark_undecryptable(key, why, cache)
-            await map_in_slices(partial(self._add_listed, listing, cache), page.items)
-        return listing
+            indexing = map_in_slices(partial(self._add_listed, listing, cache), page.items)
+            if not page.has_more:
+                await indexing
+                await anext(pages, None)
+                return listing
+            page, _ = await asyncio.gather(anext(pages), indexing)  # etcd reads the next page meanwhile.
 
     def _add_listed(self, listing: _Listing, cache: ResourceCache | None, item: StoredValue) -> None:
         routed = (cache, item.key[len(cache.prefix) :]) if cache is not None else self._route(item.key)
