@@ -27,6 +27,8 @@ log = logs.get("controllers.namespace.deletion")
 
 FINALIZER: Final = "kubernetes"
 PAGE_SIZE: Final = 500
+DELETION_PAGE_SIZE: Final = 200
+"""The response to a deletion is decoded in one step, which takes up to 100 ms for 500 pods."""
 REDISCOVERY_DELAY_S: Final = 1.0
 MAX_PARALLEL_DELETES: Final = 8
 MAX_FINALIZER_WAIT_S: Final = 8.0
@@ -200,7 +202,7 @@ async def _delete_all(resource: Resource, namespace: str) -> None:
     while True:
         try:
             page = await resource.delete_collection(
-                namespace=namespace, propagation="Background", limit=PAGE_SIZE, continue_=token
+                namespace=namespace, propagation="Background", limit=DELETION_PAGE_SIZE, continue_=token
             )
         except ApiError as error:
             if error.code != 410:

@@ -35,6 +35,7 @@ async def test_namespace_is_deleted_soon_after_the_last_finalizer_is_removed(clu
 async def test_a_full_namespace_is_emptied_in_pages(cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch) -> None:
     """Deleting everything in one call would exceed the request timeout."""
     monkeypatch.setattr(deletion, "PAGE_SIZE", 2)
+    monkeypatch.setattr(deletion, "DELETION_PAGE_SIZE", 2)
     sizes = []
 
     async def spied(self, **arguments):
