@@ -20,7 +20,7 @@ from argosy.node_agent.network import cni
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy.proxy import Config
 
-POLL_INTERVAL_S: Final = 0.5
+POLL_INTERVAL_S: Final = 1.0
 FALLBACK_METRIC: Final = 4096
 
 log = logs.get("node_agent.proxy")
