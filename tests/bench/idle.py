@@ -16,7 +16,8 @@ from tests.bench.usage import Usage
 SETTLE_S = 35.0
 """By then the zygote has exited. Its CPU time belongs to startup, but is added to the supervisor's when it exits."""
 QUIET_S = 60.0
-COMPARED_QUIET_S = 20.0
+COMPARED_QUIET_S = 30.0
+"""Some work recurs every 30 s."""
 AIM_MIB = 300.0
 AIM_PERCENT = 15.0
 
