@@ -163,8 +163,11 @@ class LeaderElector:
             if self.leader not in ("", self._config.identity):
                 return
             spent_s = left_s - self.leads_for_s
-            # Attempts get closer as the deadline nears, so that a server that is back just in time is not missed.
-            pause_s = min(max(0.0, pause_s - spent_s), max(self.leads_for_s / 4, pause_s / 10))
+            pause_s = max(0.0, pause_s - spent_s)
+            # client-go's deadline starts one interval later, which gives it one more attempt. This is that attempt.
+            last_in_s = self.leads_for_s - self._config.retry_s / 4
+            if self._config.retry_s / 10 < last_in_s < pause_s:
+                pause_s = last_in_s
 
     async def _try_acquire_or_renew(self, limit_s: float) -> bool:
         """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails."""

@@ -83,7 +83,7 @@ async def test_a_leader_cut_off_stops_before_another_begins() -> None:
     await stop(first, second)
 
 
-@pytest.mark.parametrize("margin_s", [0.3, 1.0, 1.7])
+@pytest.mark.parametrize("margin_s", [0.6, 1.0, 1.7])
 @scene(virtual_time)
 async def test_a_server_that_is_back_just_before_the_deadline_keeps_the_leader(*, margin_s: float, caplog) -> None:
     world = ElectionHarness()

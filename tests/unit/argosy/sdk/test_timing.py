@@ -72,7 +72,7 @@ async def test_a_leader_restores_a_deleted_lease_and_retries_until_its_deadline(
     assert world.one("leases", "ns/lock")["spec"]["leaseTransitions"] == 0
     fail_writes(world, 500)
     await asyncio.sleep(15)
-    assert gaps_s(world) == pytest.approx([2, 2, 2, 2, 2.3, 2.3], abs=0.05)
+    assert gaps_s(world) == pytest.approx([2, 2, 2, 1.5, 0.5, 2.3, 2.3], abs=0.05)
     assert (elector.is_leader, elector.leads_for_s, elector.expires_in_s) == (False, 0, 0)
     await background.cancel_and_wait(running)
 
