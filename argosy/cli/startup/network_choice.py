@@ -29,7 +29,7 @@ MOVE_POLL_S: Final = 0.2
 
 def choose_network(options: UpOptions, file_settings: FileSettings) -> str:
     """Return the network for `--network`, or an empty string for a private one. Raises ValueError."""
-    is_root = is_host_root() and not is_in_rootless_cluster()
+    is_root = is_host_root()
     given, segments = options.network, options.segments or 1
     if not given:
         # `--no-uplink` asks for a cluster that reaches nothing outside itself.
