@@ -450,6 +450,12 @@ def test_a_replay_passes_only_if_each_of_its_runs_does(explore) -> None:
     assert explore(LearningPool({}), LATE).verdict == "passed"
 
 
+def test_a_replay_does_not_pass_if_one_of_its_runs_breaks_down(explore) -> None:
+    broken = Outcome(error="the run crashed")
+    report = explore(LearningPool({LATE: [Outcome(), broken, broken, Outcome()]}), LATE)
+    assert (report.results[LATE], report.verdict) == ("error", "inconclusive")
+
+
 def test_a_replay_cannot_pass_if_the_clean_runs_create_an_object_unequally_often(explore) -> None:
     class RacingPool(LearningPool):
         async def run(self, build_job: Callable[[], Job | None], *_: object, **__: object) -> Outcome | None:
