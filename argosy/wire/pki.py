@@ -209,6 +209,12 @@ def is_missing_hosts(certificate: bytes, hosts: Sequence[str]) -> bool:
     return any(_general_name(host) not in named for host in hosts)
 
 
+def read_subject(signed: x509.Certificate | x509.CertificateSigningRequest) -> x509.Name:
+    """Return the subject of a certificate or CSR, without the warning that a long common name would cause."""
+    with warnings.catch_warnings(action="ignore"):
+        return signed.subject
+
+
 def _name(common_name: str, organizations: Sequence[str]) -> x509.Name:
     parts = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, item) for item in organizations]
     if len(common_name.encode()) <= MAX_STANDARD_COMMON_NAME_BYTES:

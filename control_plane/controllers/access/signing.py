@@ -74,9 +74,10 @@ def parse_csr(obj: JsonObject) -> CertificateRequest:
         names = _names(csr)
     except ValueError as error:
         raise InvalidCsrError(f"unable to parse the request's extensions: {error}") from None
+    subject = pki.read_subject(csr)
     return CertificateRequest(
-        _single_attribute(csr.subject, NameOID.COMMON_NAME),
-        tuple(str(item.value) for item in csr.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)),
+        _single_attribute(subject, NameOID.COMMON_NAME),
+        tuple(str(item.value) for item in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)),
         tuple(name.value for name in names if isinstance(name, x509.DNSName)),
         tuple(str(name.value) for name in names if isinstance(name, x509.IPAddress)),
         any(not isinstance(name, x509.DNSName | x509.IPAddress) for name in names),
@@ -190,7 +191,7 @@ class Signer:
         end = min(now + timedelta(seconds=lifetime_s), self._certificate.not_valid_after_utc)
         builder = (
             x509.CertificateBuilder()
-            .subject_name(csr.subject)
+            .subject_name(pki.read_subject(csr))
             .issuer_name(self._certificate.subject)
             .public_key(public)
             .serial_number((int.from_bytes(self._host.rng.token(16), "big") >> 1) | 1)

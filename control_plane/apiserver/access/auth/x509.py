@@ -18,6 +18,7 @@ from cryptography.x509.oid import NameOID
 
 from argosy.control_plane.apiserver.state.request import User
 from argosy.objects.certificate_requests import NODE_USER_PREFIX, SOURCE_ADDRESS_KEY, USER_UID_OID
+from argosy.wire import pki
 
 MAX_CACHED_CERTIFICATES: Final = 1024
 CertificateSubject = tuple[tuple[tuple[str, str], ...], ...]
@@ -104,7 +105,7 @@ def _parse(pem: bytes) -> tuple[User | None, float]:
         certificate = x509.load_pem_x509_certificate(pem)
     except ValueError:
         return None, 0.0
-    subject = certificate.subject
+    subject = pki.read_subject(certificate)
     names = [str(item.value) for item in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
     groups = [str(item.value) for item in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
     uids = [str(item.value) for item in subject if item.oid.dotted_string == USER_UID_OID]

@@ -104,8 +104,10 @@ def _subject(request: str, attribute: ObjectIdentifier) -> list[str]:
     """Return the values of a subject attribute, or [] for a malformed CSR, which validation reports instead."""
     from cryptography import x509
 
+    from argosy.wire import pki
+
     try:
-        subject = x509.load_pem_x509_csr(base64.b64decode(request)).subject
+        subject = pki.read_subject(x509.load_pem_x509_csr(base64.b64decode(request)))
     except ValueError:
         return []
     return [str(item.value) for item in subject.get_attributes_for_oid(attribute)]

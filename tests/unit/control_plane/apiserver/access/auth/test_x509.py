@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from argosy.control_plane.apiserver.access.auth import x509
+from argosy.host import real_host
 from argosy.objects.certificate_requests import SOURCE_ADDRESS_KEY
+from argosy.wire import pki
 
 
 @pytest.mark.parametrize(
@@ -26,3 +28,10 @@ def test_node_user_carries_its_source_address_as_an_extra(name: str, address: st
 def test_a_subject_may_have_one_uid(uids: tuple[str, ...], expected: str | None) -> None:
     user = x509.user_from_subject(((("commonName", "jane"),), *((("1.3.6.1.4.1.57683.2", uid),) for uid in uids)))
     assert (user and user.uid) == expected
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_name_beyond_the_standard_limit_is_read_without_a_warning() -> None:
+    name = f"system:node:{'n' * pki.MAX_STANDARD_COMMON_NAME_BYTES}"
+    user, _ = x509._parse(pki.CertificateAuthority.create("ca", real_host()).issue(name).certificate)
+    assert user is not None and user.name == name
