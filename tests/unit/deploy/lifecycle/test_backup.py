@@ -15,7 +15,7 @@ import pytest
 
 from argosy.deploy.lifecycle.backup import archive, cluster_files, restore
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
-from argosy.deploy.spec import port_mapping
+from argosy.deploy.spec import port_mapping, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from tests.ports import free_ports
@@ -152,6 +152,13 @@ def test_restore_reassigns_published_ports_that_are_in_use() -> None:
 def layouts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], Layout]:
     monkeypatch.setattr("argosy.deploy.spec.layout.STATE_ROOT", str(tmp_path / "state"))
     return Layout
+
+
+def test_a_backup_records_which_components_were_replaced(layouts: Callable[[str], Layout]) -> None:
+    """Otherwise a restored cluster would start its own kube-proxy beside the user's."""
+    os.makedirs((layout := layouts("one")).pki_dir)
+    replaced_components.save_states(layout, {}, ())
+    assert replaced_components.FILE_NAME in dict(cluster_files.files_to_back_up(layout, ClusterConfig("one")))
 
 
 def test_files_named_by_flags_are_backed_up(tmp_path: Path, layouts: Callable[[str], Layout]) -> None:
