@@ -193,12 +193,27 @@ class ValidationReport:
         report = self.errors + ([] if skip else self.unsupported)
         if not report:
             return
-        hint = "; pass --skip-unsupported to start without it" if not self.errors else ""
-        if len(report) == 1:
-            raise ConfigFileError(report[0] + hint)
-        raise ConfigFileError(
-            f"{display_name(self.document.file)} cannot be used as it is{hint}:\n  " + "\n  ".join(report)
-        )
+        if not self.errors:
+            raise UnsupportedSettingsError(self.document.file, report)
+        raise ConfigFileError(_format_problems(self.document.file, report))
+
+
+class UnsupportedSettingsError(ConfigFileError):
+    """A configuration that is valid, but can be used only if its unsupported settings are skipped."""
+
+    def __init__(self, file: str, problems: Sequence[str]) -> None:
+        self._file, self._problems = file, problems
+        super().__init__(self.describe("pass --skip-unsupported"))
+
+    def describe(self, how_to_skip: str) -> str:
+        """Return the message for a command that has its own way to skip the settings."""
+        return _format_problems(self._file, self._problems, f"; {how_to_skip} to start without it")
+
+
+def _format_problems(file: str, problems: Sequence[str], hint: str = "") -> str:
+    if len(problems) == 1:
+        return problems[0] + hint
+    return f"{display_name(file)} cannot be used as it is{hint}:\n  " + "\n  ".join(problems)
 
 
 def validate_value(report: ValidationReport, kind: SchemaType, value: Any, path: FieldPath = ()) -> Any:

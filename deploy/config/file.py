@@ -13,13 +13,15 @@ from argosy.deploy.config.file_settings import FileSettings
 API_VERSIONS = (argosy_format.API_VERSION, kind.API_VERSION)
 
 
-def load_settings(file: str, name: str = "", *, skip: bool = False, version: str = "") -> FileSettings:
-    """Load a configuration file, or standard input for `-`.
+def load_settings(
+    file: str, name: str = "", *, skip: bool = False, version: str = "", text: str | None = None
+) -> FileSettings:
+    """Load a configuration file, or standard input for `-`. Pass its `text` if it has been read already.
 
     `name` and the Kubernetes `version` are from the command line, if any. With `skip`, unsupported settings are left
     out. Raises OSError, or ConfigFileError naming the file, line and field.
     """
-    first, others = _read_documents(file)
+    first, others = _parse_documents(file, read_text(file) if text is None else text)
     if not (isinstance(first.data, dict) and first.data.get("apiVersion") == kind.API_VERSION):
         _reject_further(others)
     wanted = settings_from_document(first, name, skip=skip, version=version)
@@ -58,14 +60,14 @@ def settings_from_document(
 
 def read_single_document(file: str) -> Document:
     """Return a file's only YAML document. Raises OSError, or ConfigFileError unless there is exactly one."""
-    first, others = _read_documents(file)
+    first, others = _parse_documents(file, read_text(file))
     _reject_further(others)
     return first
 
 
-def _read_documents(file: str) -> tuple[Document, Iterator[Document]]:
+def _parse_documents(file: str, text: str) -> tuple[Document, Iterator[Document]]:
     """Return the first document, and the others, which are not parsed yet."""
-    documents = iter_documents(file, read_text(file))
+    documents = iter_documents(file, text)
     if (first := next(documents, None)) is not None:
         return first, documents
     raise ConfigFileError(f"{display_name(file)}: the file is empty")

@@ -43,3 +43,10 @@ class FileSettings:
     """Warnings to show the user once."""
     storage_class: str = ""
     """The name of the default StorageClass, if it is not `local-path`."""
+
+    @property
+    def display_name(self) -> str:
+        """The file's name in messages."""
+        from argosy.config_file.documents import display_name  # A start without a file does not need YAML.
+
+        return display_name(self.file)

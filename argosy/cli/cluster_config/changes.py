@@ -51,7 +51,7 @@ def apply_to_existing(
         requested = without_ignored(existing, existing.kubelet, value) if key == "kubelet" else value
         if requested != getattr(existing, key) and not (key == "kubelet" and options.kubelet_config):
             current = f"{key.replace('_', ' ')} cannot change from {getattr(existing, key)}"
-            raise ValueError(f"{_config_file_name(file_settings)}: {current}; {recreate_cluster_hint(existing.name)}")
+            raise ValueError(f"{file_settings.display_name}: {current}; {recreate_cluster_hint(existing.name)}")
     result = _with_etcd(existing, layout, options)
     if options.publish:
         result = replace(
@@ -229,8 +229,7 @@ def _with_nodes(config: ClusterConfig, options: UpOptions, file_settings: FileSe
                     "use `kubectl taint` to change them" if what == "taints" else recreate_cluster_hint(config.name)
                 )
                 raise ValueError(
-                    f"{_config_file_name(file_settings)}: node {found.name} already exists with different {what}; "
-                    f"{hint}"
+                    f"{file_settings.display_name}: node {found.name} already exists with different {what}; {hint}"
                 )
         config = config.with_node(replace(found, labels=node.labels))
     return config
@@ -259,12 +258,6 @@ def _compare_node_settings(found: NodeConfig, node: NodeSettings, options: UpOpt
 def count_static_nodes(config: ClusterConfig) -> int:
     """Count the nodes that are not in an autoscaled node group."""
     return sum(not node.group for node in config.nodes)
-
-
-def _config_file_name(file_settings: FileSettings) -> str:
-    from argosy.config_file.documents import display_name
-
-    return display_name(file_settings.file)
 
 
 def merge_file_options(options: UpOptions, file_settings: FileSettings) -> UpOptions:

@@ -44,10 +44,11 @@ def _log(given: Namespace, message: str) -> None:
         print(message, file=sys.stderr)
 
 
-def _run_argosy(given: Namespace, *arguments: str, capture: bool = False) -> bytes:
-    """Run an Argosy command, and return its output if `capture` is set. Raises UserError if it fails."""
+def _run_argosy(given: Namespace, *arguments: str, capture: bool = False, text: str | None = None) -> bytes:
+    """Run an Argosy command with `text` as its input. Return its output if `capture` is set. Raises UserError."""
     line = [sys.executable, "-P", "-m", "argosy.cli", *arguments]
-    done = subprocess.run(line, stdout=subprocess.PIPE if capture or given.quiet else sys.stderr, check=False)
+    output = subprocess.PIPE if capture or given.quiet else sys.stderr
+    done = subprocess.run(line, input=None if text is None else text.encode(), stdout=output, check=False)
     if done.returncode:
         raise UserError(f'`argosy {arguments[0]}` failed for cluster "{given.name}"')
     return done.stdout or b""
@@ -85,52 +86,56 @@ def _connect_containers(name: str) -> None:
         subprocess.run([*OBJECTS_PROGRAM, "connect", json.dumps(containers), name], check=False)
 
 
-def _create_cluster(given: Namespace) -> None:
-    from argosy.config_file.documents import STANDARD_INPUT, ConfigFileError, display_name, read_text
+def _load_config(given: Namespace, path: str) -> tuple[list[str], str | None]:
+    """Validate a configuration file, and take the cluster's name from it unless one was given.
+
+    Return the flags for `argosy up`, and the text for its standard input if it cannot read the file itself.
+    """
+    from argosy.config_file.documents import STANDARD_INPUT, read_text
+    from argosy.config_file.schema import UnsupportedSettingsError
     from argosy.deploy.config import file
 
-    with tempfile.TemporaryDirectory() as scratch:
-        flags = ["--like-kind"]
-        if named := (given.config or [""])[-1]:
-            path = named
-            if path == STANDARD_INPUT or not os.path.isfile(path):  # A pipe can be read only once.
-                text, path = read_text(path), f"{scratch}/config.yaml"
-                Path(path).write_text(text, encoding="utf-8")
-            version = node_image.select_version("", "".join(given.image[-1:]))
-            skip = given.skip_unsupported or os.environ.get(SKIP_VARIABLE, "").lower() in ("1", "true", "yes")
-            try:
-                settings = file.load_settings(path, given.name, skip=skip, version=version)
-            except ConfigFileError as error:
-                # The command is often in a script that the user cannot edit.
-                message = str(error).replace("pass --skip-unsupported", f"set {SKIP_VARIABLE}=1")
-                raise UserError(message.replace(path, display_name(named))) from None
-            given.name = given.name or settings.name
-            flags = [f"--config={path}", *(["--skip-unsupported"] if skip else [])]
-        given.name = name = given.name or DEFAULT_NAME
+    # A pipe can be read only once.
+    text = read_text(path) if path == STANDARD_INPUT or not os.path.isfile(path) else None
+    version = node_image.select_version("", "".join(given.image[-1:]))
+    skip = given.skip_unsupported or os.environ.get(SKIP_VARIABLE, "").lower() in ("1", "true", "yes")
+    try:
+        settings = file.load_settings(path, given.name, skip=skip, version=version, text=text)
+    except UnsupportedSettingsError as error:
+        # The command is often in a script that the user cannot edit.
+        raise UserError(error.describe(f"set {SKIP_VARIABLE}=1")) from None
+    given.name = given.name or settings.name
+    return [f"--config={path if text is None else STANDARD_INPUT}", *(["--skip-unsupported"] if skip else [])], text
+
+
+def _create_cluster(given: Namespace) -> None:
+    path = (given.config or [""])[-1]
+    flags, text = _load_config(given, path) if path else (["--like-kind"], None)
+    given.name = name = given.name or DEFAULT_NAME
+    if name in cluster.list_clusters():
+        raise UserError(f'failed to create cluster: node(s) already exist for a cluster with the name "{name}"')
+    flags += ["--strict-version"] if given.strict_version else []
+    flags += ["--disable-network-policy"] if given.disable_network_policy else []
+    flags += [f"--image={image}" for image in given.image[-1:] if image]
+    flags += [f"--wait={wait}" for wait in given.wait[-1:] if not re.fullmatch(r"0[smh]?", wait)]
+    if os.environ.get(NETWORK_VARIABLE, "") not in ("", NETWORK_NAME):
+        print(f"Note: {NETWORK_VARIABLE} is ignored, because clusters share the network kind.", file=sys.stderr)
+    marker = _marker(name)
+    _log(given, f'Creating cluster "{name}" ...')
+    try:
+        hidden = _run_argosy(given, "up", f"--name={name}", *flags, text=text).decode(errors="replace")
+        # Even a quiet run must say if the cluster differs from the one that was requested.
+        lines = hidden.splitlines(keepends=True)
+        sys.stderr.writelines(line for line in lines if line.startswith(("Note: ", "::warning::")))
+    except UserError:
+        # A marker that exists already belongs to a concurrent command, which created the cluster first.
+        if not given.retain and not marker.exists():
+            _run_argosy(given, "down", f"--name={name}", capture=True)
+        raise
+    finally:
         if name in cluster.list_clusters():
-            raise UserError(f'failed to create cluster: node(s) already exist for a cluster with the name "{name}"')
-        flags += ["--strict-version"] if given.strict_version else []
-        flags += ["--disable-network-policy"] if given.disable_network_policy else []
-        flags += [f"--image={image}" for image in given.image[-1:] if image]
-        flags += [f"--wait={wait}" for wait in given.wait[-1:] if not re.fullmatch(r"0[smh]?", wait)]
-        if os.environ.get(NETWORK_VARIABLE, "") not in ("", NETWORK_NAME):
-            print(f"Note: {NETWORK_VARIABLE} is ignored, because clusters share the network kind.", file=sys.stderr)
-        marker = _marker(name)
-        _log(given, f'Creating cluster "{name}" ...')
-        try:
-            hidden = _run_argosy(given, "up", f"--name={name}", *flags).decode(errors="replace")
-            # Even a quiet run must say if the cluster differs from the one that was requested.
-            lines = hidden.splitlines(keepends=True)
-            sys.stderr.writelines(line for line in lines if line.startswith(("Note: ", "::warning::")))
-        except UserError:
-            # A marker that exists already belongs to a concurrent command, which created the cluster first.
-            if not given.retain and not marker.exists():
-                _run_argosy(given, "down", f"--name={name}", capture=True)
-            raise
-        finally:
-            if name in cluster.list_clusters():
-                with contextlib.suppress(FileNotFoundError):
-                    marker.touch()
+            with contextlib.suppress(FileNotFoundError):
+                marker.touch()
     _export_kubeconfig(given)
     _connect_containers(name)
     flag = "".join(f" --kubeconfig {path}" for path in given.kubeconfig[-1:] if path)

@@ -276,7 +276,9 @@ def _up_api_only(
         or file_settings.registries
         or file_settings.faults
     ):
-        raise ValueError(f"{file_settings.file}: has nodes or settings that need nodes, but --api-only runs no nodes")
+        raise ValueError(
+            f"{file_settings.display_name}: has nodes or settings that need nodes, but --api-only runs no nodes"
+        )
     plain = replace(options, config="", skip_unsupported=False, manifests=None)
     paths = [os.path.abspath(path) for path in options.manifests or ()]
     with transitions.begin_change(layout, unfinished.START_COMMANDS) as change:

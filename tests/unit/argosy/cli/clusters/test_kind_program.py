@@ -121,3 +121,5 @@ def test_a_variable_skips_unsupported_settings_for_a_script_that_cannot_be_edite
     monkeypatch.setenv("ARGOSY_SKIP_UNSUPPORTED", "1")
     kind_program.main(line)
     assert "--skip-unsupported" in run.call_args_list[0].args
+    # With a copy in a file, the notes about skipped settings would name that file.
+    assert "--config=-" in run.call_args_list[0].args and run.call_args_list[0].kwargs["text"] == text
