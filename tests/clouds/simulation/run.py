@@ -31,6 +31,7 @@ TICK_S = 5.0
 MAX_PENDING_S = {"steady": 400.0, "": 1200.0}
 """How long a pod may wait, by the pool that it selects. One that selects none may be failed by each other group."""
 MAX_UNREPORTED_S = 400.0
+"""How long a group that lacks machines may look healthy without a break."""
 MAX_SCALE_DOWN_S = 1200.0
 CONFIG = Config(
     api_servers=("api:6444",),
@@ -271,17 +272,20 @@ class Run:
         now_s = self.cloud.loop.time()
         for name, group in self.cloud.groups.items():
             sizes = (_count_working(group), group.target)
-            if name not in self._shortages or self._shortages[name].sizes != sizes:
+            shortage = self._shortages.get(name)
+            if not shortage or shortage.sizes != sizes or sizes[0] >= sizes[1] or not self._looks_healthy(name):
                 self._shortages[name] = _Shortage(sizes, now_s)
-            if sizes[0] < sizes[1] and now_s - self._shortages[name].since_s > MAX_UNREPORTED_S:
+            elif now_s - shortage.since_s > MAX_UNREPORTED_S:
                 del self._shortages[name]
-                status = StatusRenderer().build_document(self.report, now_s)
-                own = [item for item in status["nodeGroups"] if item["name"].endswith(name)]
-                if all(
-                    item["health"]["status"] == "Healthy" and item["scaleUp"]["status"] != "Backoff"
-                    for item in (status["clusterWide"], *own)
-                ):
-                    self.cloud.violation(f"looks healthy while stuck: {name}")
+                self.cloud.violation(f"looks healthy while stuck: {name}")
+
+    def _looks_healthy(self, name: str) -> bool:
+        status = StatusRenderer().build_document(self.report, self.cloud.loop.time())
+        own = [item for item in status["nodeGroups"] if item["name"].endswith(name)]
+        return all(
+            item["health"]["status"] == "Healthy" and item["scaleUp"]["status"] != "Backoff"
+            for item in (status["clusterWide"], *own)
+        )
 
     def _idle_groups(self) -> list[str]:
         blocking = (Fault.WRITES_FAIL, Fault.READS_FAIL, Fault.DELETIONS_FAIL_LATER)
