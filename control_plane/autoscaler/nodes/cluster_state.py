@@ -218,6 +218,8 @@ class ClusterStateRegistry:
             state.pending_deletions += not accepted
             if node is not None:
                 state.deleting_nodes.append(meta.name(node))
+            else:  # If the deletion fails, the machine must not get another provision time.
+                seen[state.group.name, instance.name] = None
         elif node is not None:
             if is_node_ready(node):
                 state.ready.append(node)

@@ -29,6 +29,19 @@ def test_node_being_deleted_is_not_counted_as_upcoming() -> None:
     assert scale_down.count_removable_nodes(states["g"]) == 0
 
 
+def test_a_machine_whose_deletion_failed_is_still_overdue() -> None:
+    registry, late_s = ClusterStateRegistry(SETTINGS), SETTINGS.max_node_provision_time
+
+    def list_overdue(state: InstanceState, now_s: float) -> list[str]:
+        offer = ProviderSnapshot({"g": group("g", target=1)}, {"g": (Instance("g-1", state),)})
+        return [item.name for item in registry.update_groups(offer, [], {}, now_s)[0]["g"].long_unregistered]
+
+    assert list_overdue(InstanceState.RUNNING, 0.0) == []
+    assert list_overdue(InstanceState.RUNNING, late_s) == ["g-1"]
+    assert list_overdue(InstanceState.DELETING, late_s + 10) == []
+    assert list_overdue(InstanceState.RUNNING, late_s + 20) == ["g-1"]
+
+
 def test_cluster_health_tolerates_a_number_and_share_of_unready_nodes() -> None:
     def cluster(ready: int, unready: int) -> list[JsonObject]:
         old = {"creationTimestamp": "2000-01-01T00:00:00Z"}
