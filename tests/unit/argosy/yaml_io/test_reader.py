@@ -128,7 +128,7 @@ PIECES = [
 ]
 
 
-@settings(derandomize=True, max_examples=300, deadline=None)
+@settings(max_examples=300, deadline=None)
 @given(st.lists(st.sampled_from([*PIECES, *PIECES, *SCALARS]), max_size=12).map("".join))
 def test_any_text_is_rejected_or_becomes_json_that_survives_a_round_trip(text: str) -> None:
     try:

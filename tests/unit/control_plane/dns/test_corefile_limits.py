@@ -36,7 +36,7 @@ def test_imports_are_limited(main: str, other: str, problem: str) -> None:
 TEXTS = st.lists(st.sampled_from([*'{}\n\n"#\\*[,\0', "import", "c", "(c)", "Corefile"]), max_size=12).map(" ".join)
 
 
-@settings(derandomize=True, deadline=None)
+@settings(deadline=None)
 @given(TEXTS, TEXTS)
 def test_any_text_is_rejected_or_becomes_server_blocks(main: str, other: str) -> None:
     with contextlib.suppress(CorefileError):

@@ -179,7 +179,7 @@ def test_show_works_without_the_cluster_extra(path: Path) -> None:
     assert "@daily" in done.stdout, done.stderr
 
 
-@settings(derandomize=True, max_examples=60, deadline=None)
+@settings(max_examples=60, deadline=None)
 @given(st.data())
 def test_a_damaged_field_is_shown_or_reported_without_a_traceback(path: Path, data: st.DataObject) -> None:
     lines = list(file.read_recording(path))

@@ -17,7 +17,7 @@ from tests.unit.argosy.simulation.inputs.samples import build, notes, rates_at
 START_S = 1_773_478_800  # 2026-03-14 09:00 UTC
 RATES = {"web": [100, 1234.5, 50]}
 CLEAN = "time,web\n0,100\n300,1234.5\n600,50\n"
-SEEDED = settings(derandomize=True, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
+WITH_FIXTURES = settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 
 
 def with_times(*times: object, name: str = "time") -> str:
@@ -218,7 +218,7 @@ def test_gaps_are_filled_and_reported_without_moving_the_clock() -> None:
     assert "Empty or NaN values (2)" in notes(scenario.assumptions)
 
 
-@SEEDED
+@WITH_FIXTURES
 @given(
     tenths=st.lists(st.integers(0, 400_000), min_size=2, max_size=6),
     start=st.datetimes(datetime(2020, 1, 1), datetime(2030, 1, 1)),
@@ -284,7 +284,7 @@ PIECES = [
 ]
 
 
-@SEEDED
+@WITH_FIXTURES
 @given(st.lists(st.sampled_from(PIECES), max_size=8), st.integers(0, len(CLEAN)))
 def test_a_damaged_table_gives_a_valid_load_or_an_error(pieces: list[str], at: int) -> None:
     try:
