@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import sys
 import tarfile
@@ -44,6 +45,10 @@ PROGRAM_TESTS = {
     },
 }
 """The tests that run a release's examples and guide programs, each with the first release that has it."""
+REWORDED = {
+    r"(?m)^(\d+)\. When (the operator .+\)), ([A-Z].+)$": r"\1. \3\n   This happens when \2.",
+}
+"""Turns the text output in a release's guides into today's wording, so that its content is still checked."""
 LOGGER = {
     "apiVersion": "v1",
     "kind": "Pod",
@@ -89,6 +94,9 @@ def test_examples_and_guide_programs_behave_as_they_did(tree: Path, group: str) 
     shutil.rmtree(tree / "argosy")  # `import argosy` now finds today's code.
     shutil.rmtree(tree / f"argosy-{tree.name}.dist-info")
     shutil.copy(ROOT / "tests/released/own_examples.py", tree / "conftest.py")
+    for page in tree.glob("docs/**/*.md"):
+        for earlier, today in REWORDED.items():
+            page.write_text(re.sub(earlier, today, page.read_text("utf-8")), "utf-8")
     tests = [test for test, first in PROGRAM_TESTS[group].items() if parse_release(first) <= parse_release(tree.name)]
     run_tests(tree, "--durations=10", "--tb=short", *tests)
 
