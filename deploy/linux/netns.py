@@ -6,6 +6,7 @@ Only one thread, or a new process, ever enters a namespace, so the caller's othe
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import socket
 import subprocess
@@ -73,6 +74,18 @@ def list_namespaces() -> list[str]:
     return []
 
 
+def _enter(path: str) -> None:
+    """Move this thread into the namespace at `path`. Raises FileNotFoundError if there is none, or OSError."""
+    with open(path, "rb") as file:
+        try:
+            enter_network_namespace(file.fileno())
+        except OSError as error:
+            # `ip netns` creates the file before it mounts the namespace there, and removes it after unmounting.
+            if error.errno == errno.EINVAL:
+                raise FileNotFoundError(errno.ENOENT, "No such network namespace", path) from None
+            raise
+
+
 @contextlib.contextmanager
 def enter_namespace(namespace: str) -> Iterator[None]:
     """Move this thread into the network namespace at this path, if any, during the block. Raises OSError.
@@ -82,8 +95,8 @@ def enter_namespace(namespace: str) -> Iterator[None]:
     if not namespace:
         yield
         return
-    with open("/proc/thread-self/ns/net", "rb") as own, open(namespace, "rb") as other:
-        enter_network_namespace(other.fileno())
+    with open("/proc/thread-self/ns/net", "rb") as own:
+        _enter(namespace)
         try:
             yield
         finally:
@@ -98,8 +111,7 @@ def run_in_namespace(path: str, action: Callable[[], T]) -> T:
 
     def run() -> None:
         try:
-            with open(path, "rb") as file:
-                enter_network_namespace(file.fileno())
+            _enter(path)
             results.append(action())
         except BaseException as error:
             errors.append(error)
