@@ -129,5 +129,8 @@ def _common_name(certificate: bytes) -> str:
     """Return the common name of a client certificate that TLS has already verified."""
     from cryptography import x509
 
-    names = x509.load_pem_x509_certificate(certificate).subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+    from argosy.wire import pki
+
+    subject = pki.read_subject(x509.load_pem_x509_certificate(certificate))
+    names = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     return str(names[0].value) if names else ""
