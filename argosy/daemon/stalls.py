@@ -4,6 +4,10 @@ A server has one thread, so a long callback delays every request and can cost a 
 all of them down, and uvloop has no hook for it. So the monitor samples instead: a timer that counts the process's CPU
 time raises SIGPROF, and the handler notes which callback is running. That timer stands still in an idle process.
 
+The timer advances only at the kernel's ticks. Reading a CPU clock lets the kernel switch to another process between
+two ticks, so on a busy host a process that reads it all the time misses them for hundreds of milliseconds. The
+monitor therefore reads that clock only at samples and heartbeats.
+
 A loop can also stop without using CPU time, because it is blocked in a system call, descheduled or frozen. A
 heartbeat notices that, and it is reported as a wait, for which no callback is blamed.
 """
@@ -27,7 +31,7 @@ from argosy.host import RealClock
 
 DEFAULT_THRESHOLD_S: Final = 0.1
 SAMPLES_PER_THRESHOLD: Final = 10
-"""A callback's CPU time is accurate to one sample, or to the kernel's tick if that is longer."""
+"""A callback's CPU time is accurate to one sample, which the kernel delays by one or two ticks."""
 TIMER_RELOAD_S: Final = 1000.0
 """The CPU timer counts down from this once it has fired, which tells the handler how late it runs."""
 HEARTBEAT_S: Final = 1.0
@@ -107,8 +111,7 @@ class StallMonitor:
         self._sampled: list[_Callback] = []
         """The callbacks sampled since `_report_sampled` last ran. Only the last one can still be running."""
         self._sampled_cpu_s = self._clock.thread_cpu_s()
-        self._gc_begun_s = 0.0
-        self._unsampled_gc_s = 0.0
+        self._is_collecting = False
         self._beat_s = self._beat_cpu_s = 0.0
         self._timer: asyncio.TimerHandle | None = None
         self._resumed_in = ""
@@ -123,7 +126,7 @@ class StallMonitor:
             signal.signal(number, handler)
             signal.siginterrupt(number, False)  # System calls made through ctypes are not retried after EINTR.
         signal.setitimer(signal.ITIMER_PROF, self._interval_s, TIMER_RELOAD_S)
-        gc.callbacks.append(self._time_collection)
+        gc.callbacks.append(self._note_collection)
         self._schedule_heartbeat()
         try:
             yield
@@ -131,7 +134,7 @@ class StallMonitor:
             for timer, number in ((signal.ITIMER_PROF, signal.SIGPROF), (signal.ITIMER_REAL, signal.SIGALRM)):
                 signal.signal(number, lambda *_: None)  # A signal may be pending, and would end the process.
                 signal.setitimer(timer, 0)
-            gc.callbacks.remove(self._time_collection)
+            gc.callbacks.remove(self._note_collection)
             assert self._timer is not None
             self._timer.cancel()
             self._report_sampled()
@@ -152,12 +155,12 @@ class StallMonitor:
             task = asyncio.current_task(self._loop)
             name = frames[0].f_code.co_qualname if frames else OTHER_NAME
             self._sampled.append(_Callback(root, name, task.get_name() if task else ""))
-            # The timer advances only at the kernel's ticks, which many short callbacks in a row can all miss.
+            # Many short callbacks in a row can all miss the kernel's ticks.
             used_s = min(used_s, self._interval_s + late_s)
         callback, place = self._sampled[-1], _describe(frames)
         callback.cpu_s += used_s
-        callback.gc_s += min(self._unsampled_gc_s + self._running_gc_s(), used_s)
-        self._unsampled_gc_s = 0.0
+        if self._is_collecting:
+            callback.gc_s += used_s
         if callback.task:  # Other callbacks inherit the context of whatever scheduled them.
             callback.activity = activity.get()
         if place in callback.places or len(callback.places) < MAX_PLACES:
@@ -173,21 +176,13 @@ class StallMonitor:
             frame = frame.f_back
         return found[::-1]
 
-    def _time_collection(self, phase: str, _info: dict[str, int]) -> None:
-        if threading.get_ident() != self._thread:
-            return
-        if phase == "start":
-            self._gc_begun_s = self._clock.thread_cpu_s()
-        else:
-            self._unsampled_gc_s += self._running_gc_s()
-            self._gc_begun_s = 0.0
+    def _note_collection(self, phase: str, _info: dict[str, int]) -> None:
+        """Note whether garbage is being collected.
 
-    def _running_gc_s(self) -> float:
-        """Return the unsampled CPU time of the collection in progress, whose end is where a sample often falls."""
-        if not self._gc_begun_s:
-            return 0.0
-        begun_s, self._gc_begun_s = self._gc_begun_s, self._clock.thread_cpu_s()
-        return self._gc_begun_s - begun_s
+        A sample that falls due during a collection is taken on entry to this function, before the flag is cleared.
+        """
+        if threading.get_ident() == self._thread:
+            self._is_collecting = phase == "start"
 
     def _report_sampled(self) -> None:
         sampled, self._sampled = self._sampled, []
