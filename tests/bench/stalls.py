@@ -277,6 +277,7 @@ def _helm_upgrade(bench: Bench, chart: Path, tag: str) -> None:
     homes = {f"HELM_{kind}_HOME": str(bench.folder / "helm") for kind in ("CACHE", "CONFIG", "DATA")}
     command = ["helm", "upgrade", "--install", "--wait", "shop", str(chart), "--set", f"tag={tag}"]
     environment = {**os.environ, **homes, "KUBECONFIG": str(bench.cluster().kubeconfig)}
+    environment["HELM_QPS"] = "200"  # Otherwise Helm 4's --wait spends most of its time in its own rate limit.
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     if done.returncode:
         raise CannotMeasure(f"helm failed: {done.stderr[-600:]}")
