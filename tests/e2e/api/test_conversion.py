@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from argosy.testing import Cluster
-from tests.e2e import python_pod, web
+from tests.e2e import live_files, python_pod, web
 
 GROUP = "conversion.example.com"
 PORT = 8443
@@ -75,8 +75,7 @@ def test_conversion_webhook_converts_served_and_stored_versions(cluster: Cluster
         return {item["metadata"]["name"]: item["spec"] for item in found}
 
     def in_store(text: str) -> bool:
-        files = (cluster.state / "stores").rglob("*")
-        return any(text.encode() in path.read_bytes() for path in files if path.is_file())
+        return live_files.contain(cluster.state / "stores", text.encode())
 
     first = endpoint("v1", "first", hostPort=f"{MARKER_HOST}:80")
     cluster.eventually(

@@ -14,13 +14,14 @@ from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
 from argosy.testing import Cluster, leftovers
 from argosy.wire import pki
+from tests.e2e import live_files
 
 CERTIFICATE_LIFETIME_S = 20.0
 
 
 def certificates(cluster: Cluster) -> list[Path]:
     """Return the paths of all certificates that are renewed, which excludes CAs."""
-    found = Path(Layout(cluster.name).state_dir).rglob("pki/*.crt")
+    found = live_files.find(Layout(cluster.name).state_dir, "pki/*.crt")
     return [path for path in found if not path.name.endswith("ca.crt")]
 
 

@@ -23,7 +23,7 @@ from argosy.host import RealClock
 from argosy.testing import Cluster, CommandFailed
 from argosy.wire import pki
 from tests import firewalls
-from tests.e2e import clients
+from tests.e2e import clients, live_files
 from tests.e2e.machines import GATEWAY, Machine, create_machines, deployment
 
 SERVER, FIRST, SECOND = 1, 2, 3
@@ -115,7 +115,7 @@ def test_both_machines_are_nodes_with_certificates_of_their_own(joined: JoinSite
         assert (
             (folder / "agent.key").stat().st_mode & 0o777 == (folder / "server.key").stat().st_mode & 0o777 == 0o600
         )
-        assert not list(Path(machine.layout.state_dir).rglob("ca.key")), "the authority's key stays on the server"
+        assert not list(live_files.find(machine.layout.state_dir, "ca.key")), "the CA's key stays on the server"
     signers = [item["spec"]["signerName"] for item in joined.cluster.get("csr")["items"]]
     assert signers.count("kubernetes.io/kubelet-serving") == 2
     assert signers.count("kubernetes.io/kube-apiserver-client-kubelet") == 2

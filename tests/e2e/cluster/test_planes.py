@@ -17,7 +17,7 @@ from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.testing import Cluster
-from tests.e2e import clients, planes
+from tests.e2e import clients, live_files, planes
 from tests.e2e.machines import Machine, create_machines
 from tests.e2e.planes import (
     ADDRESS,
@@ -139,7 +139,7 @@ def test_node_credentials_cannot_read_control_plane_secrets_or_etcd(site: HighAv
 
     assert is_heard(2379, f"{plane.layout.pki_dir}/apiserver-etcd-client")
     assert not any(is_heard(2379, identity) for identity in ("", own, f"{plane.layout.pki_dir}/admin"))
-    assert not list(Path(node.layout.state_dir).rglob("*ca.key"))
+    assert not list(live_files.find(node.layout.state_dir, "*ca.key"))
 
 
 @pytest.mark.soak

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from argosy.testing import Cluster
+from tests.e2e import live_files
 from tests.e2e.cluster.test_lifecycle import unstarted_clusters
 from tests.e2e.faults.conftest import build_aesgcm_provider, build_encryption_config
 from tests.e2e.faults.test_store import etcdctl
@@ -26,7 +27,7 @@ def build_kms_provider(socket: Path, timeout: str = "3s") -> dict:
 
 def etcd_files_contain(cluster: Cluster, text: bytes) -> bool:
     """Return whether any file of any etcd member contains these bytes."""
-    return any(text in path.read_bytes() for path in (cluster.state / "stores").rglob("*") if path.is_file())
+    return live_files.contain(cluster.state / "stores", text)
 
 
 def encryption_key_by_secret(cluster: Cluster, kind: str = "aesgcm:v1") -> dict[str, str]:
