@@ -13,6 +13,7 @@ COMMITS = {
     "0.4.0": "f9f82b9a",
     "0.5.0": "0cbaf754",
     "0.6.0": "83ad4ae44",
+    "0.7.0": "12256ff06",
 }
 """The releases whose programs, clusters and backups tests/e2e/test_releases.py tries with today's code."""
 
