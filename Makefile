@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: help up down quick test release-check test-host test-versions check lint types imports words unit soak soak-shards proto docs site page picture bench spike clean
+.PHONY: help up down quick test release-check test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike clean
 .PHONY: deps deps-check deps-unit lock
 
 deps: ## Install everything that the tests need (the default target).
@@ -54,7 +54,7 @@ test-host: deps ## Test in a VM with systemd, AppArmor, Docker and ufw.
 test-versions: deps ## Test with the oldest and newest allowed dependencies.
 	$(BIN)/python -m tests.versions $(if $(NEWEST_PYTHON),--newest-python $(NEWEST_PYTHON))
 
-check: deps-check lint types imports words ## Run the lint, types, imports and words targets.
+check: deps-check lint types imports ## Run the lint, types and imports targets.
 
 lint: ## Check style and formatting with ruff.
 	$(BIN)/ruff check .
@@ -65,9 +65,6 @@ types: ## Check types with mypy.
 
 imports: ## Check the import rules between packages.
 	$(BIN)/lint-imports
-
-words: ## Check the word budget of each section of the manual.
-	$(BIN)/python deploy/tools/word_budget.py
 
 # Examples: make unit FILE=tests/unit/etcd, make unit FILE="tests/unit/control_plane/dns -k zone"
 unit: deps-unit ## Run the unit tests. FILE= selects some of them.

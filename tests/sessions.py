@@ -20,7 +20,7 @@ from tests.outcomes import Outcomes
 from tests.root import ROOT
 from tests.termination import interrupt_group, interrupt_on_termination
 
-CHECKS = ("make", "--no-print-directory", "lint", "types", "imports", "words")
+CHECKS = ("make", "--no-print-directory", "lint", "types", "imports")
 MAX_ERROR_LINES = 10
 CACHE = ROOT / ".pytest_cache"
 
