@@ -39,16 +39,21 @@ def save(
     name: NameOption = DEFAULT_NAME,
     replace: ReplaceOption = False,
     start: Annotated[bool, typer.Option(help="Start the cluster again afterwards.")] = True,
+    allow_running_jobs: Annotated[
+        bool, typer.Option("--allow-running-jobs", help="Cut running Jobs short, instead of waiting for them.")
+    ] = False,
     wait: WaitOption = "",
 ) -> None:
     """Stop a cluster, save its objects, images and volumes, and start it again.
 
     Copies share the cluster's keys and Secrets, so templates are for tests, and only you can read yours. An API-only
-    cluster is saved while it runs.
+    cluster is saved while it runs. The command first waits for running Jobs, and fails if they take over a minute.
     """
+    import asyncio
+
     from argosy.base.optional_dependencies import require_linux
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.templates import directory, saving
+    from argosy.deploy.lifecycle.templates import directory, jobs, saving
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
@@ -60,6 +65,8 @@ def save(
     namespaces.enter_if_rootless(layout)
     _gain_access(template)
     saving.check_can_save(layout, config)
+    if not allow_running_jobs:
+        asyncio.run(jobs.wait_for_jobs(layout, config))
     try:
         _stop_and_save(layout, config, template, replace=replace)
     except KeyboardInterrupt:

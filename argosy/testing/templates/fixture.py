@@ -52,6 +52,7 @@ class _Recipe:
     files: tuple[str, ...]
     flags: tuple[str, ...]
     api_only: bool
+    allow_running_jobs: bool
 
 
 def cluster_template(
@@ -60,20 +61,22 @@ def cluster_template(
     files: Sequence[Word] | Word = (),
     flags: Sequence[str] = (),
     api_only: bool = False,
+    allow_running_jobs: bool = False,
 ) -> Any:
     """Decorate a function that sets up a `Cluster`, and make it a fixture that gives each test a new copy.
 
     The function runs once, and again only when `files`, its own module or Argosy change. `files` are files,
     directories or glob patterns, relative to the directory in which pytest runs. `flags` are for `argosy up`, in
     addition to `cluster_flags`. With `api_only`, the cluster is API-only whatever pytest's options say. Parameters of
-    the function after the first are fixtures.
+    the function after the first are fixtures. Saving waits a minute for running Jobs and then fails, unless
+    `allow_running_jobs` is true.
     """
     paths = tuple(os.fspath(path) for path in ([files] if isinstance(files, str | os.PathLike) else files))
 
     def decorate(function: Callable[..., object]) -> Any:
         if inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function):
             raise TypeError(f"{function.__name__} must neither yield nor be async, because it only sets a cluster up")
-        recipe = _Recipe(function, paths, tuple(flags), api_only)
+        recipe = _Recipe(function, paths, tuple(flags), api_only, allow_running_jobs)
 
         def fixture(
             request: pytest.FixtureRequest, cluster_kubectl: str, cluster_flags: Sequence[str]
@@ -221,7 +224,8 @@ class _Builder:
                 self._recipe.set_up(original, **{name: request.getfixturevalue(name) for name in names})
                 for program in original.spawned:
                     program.stop()
-                original.argosy("template save", self._name, "--no-start", timeout_s=COMMAND_TIMEOUT_S)
+                allowed = ["--allow-running-jobs"] if self._recipe.allow_running_jobs else []
+                original.argosy("template save", self._name, "--no-start", *allowed, timeout_s=COMMAND_TIMEOUT_S)
             except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
                 self._failure = error
                 if self._failure_file is not None and not isinstance(error, pytest.skip.Exception):
