@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from types import SimpleNamespace
 from typing import Any
@@ -19,7 +20,7 @@ def job(name: str, ended: str = "", active: int = 0, **spec: object) -> dict[str
     return {"metadata": {"name": name, "namespace": "shop"}, "spec": spec, "status": status}
 
 
-async def wait(monkeypatch: pytest.MonkeyPatch, *polls: list[dict[str, Any]], nodes: int = 1) -> None:
+def wait(monkeypatch: pytest.MonkeyPatch, *polls: list[dict[str, Any]], nodes: int = 1) -> None:
     """Wait on a cluster whose Jobs are each of `polls` in turn."""
     remaining = iter(polls)
 
@@ -31,17 +32,17 @@ async def wait(monkeypatch: pytest.MonkeyPatch, *polls: list[dict[str, Any]], no
 
     api = SimpleNamespace(jobs=SimpleNamespace(list=list_jobs), nodes=SimpleNamespace(list=list_nodes))
     monkeypatch.setattr(jobs.bring_up, "create_client", lambda *_: contextlib.nullcontext(api))
-    await jobs.wait_for_jobs(Layout("unit"), ClusterConfig("unit"))
+    asyncio.run(jobs.wait_for_jobs(Layout("unit"), ClusterConfig("unit")))
     assert next(remaining, None) is None
 
 
-async def test_jobs_that_outlast_the_wait_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_jobs_that_outlast_the_wait_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(jobs, "WAIT_S", 0)
     idle = [job("done", "Complete"), job("failed", "Failed"), job("later", suspend=True), job("held", parallelism=0)]
     with pytest.raises(TemplateError, match=r"s: shop/new, shop/stopping\. .*--allow-running-jobs"):
-        await wait(monkeypatch, [*idle, job("new"), job("stopping", active=1, suspend=True)])
+        wait(monkeypatch, [*idle, job("new"), job("stopping", active=1, suspend=True)])
 
 
-async def test_the_wait_ends_with_the_last_job_and_needs_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
-    await wait(monkeypatch, [job("migrate", active=1)], [job("migrate", "Complete")])
-    await wait(monkeypatch, [job("migrate", active=1)], nodes=0)
+def test_the_wait_ends_with_the_last_job_and_needs_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
+    wait(monkeypatch, [job("migrate", active=1)], [job("migrate", "Complete")])
+    wait(monkeypatch, [job("migrate", active=1)], nodes=0)
