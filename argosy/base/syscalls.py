@@ -13,6 +13,8 @@ IS_LINUX: Final = sys.platform == "linux"
 TCP_NOTSENT_LOWAT: Final[int] = getattr(socket, "TCP_NOTSENT_LOWAT", 25)
 _MFD_CLOEXEC: Final = 1
 _CLONE_NEWNET: Final = 0x40000000
+_AT_FDCWD: Final = -100
+_RENAME_EXCHANGE: Final = 2
 # These system call numbers are the same on every architecture.
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN, _PIDFD_GETFD = 424, 434, 438
 
@@ -42,6 +44,12 @@ def pidfd_getfd(pidfd: int, descriptor: int) -> int:
 def enter_network_namespace(descriptor: int) -> None:
     """Move the calling thread permanently into the descriptor's network namespace. Raises OSError on failure."""
     check_libc_result(libc.setns(descriptor, _CLONE_NEWNET), "setns")
+
+
+def exchange_paths(first: str, second: str) -> None:
+    """Swap two existing paths in one step, even if they are directories with entries. Raises OSError on failure."""
+    result = libc.renameat2(_AT_FDCWD, os.fsencode(first), _AT_FDCWD, os.fsencode(second), _RENAME_EXCHANGE)
+    check_libc_result(result, second)
 
 
 def _syscall(*arguments: int) -> int:

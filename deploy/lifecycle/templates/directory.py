@@ -23,6 +23,7 @@ from typing import Final
 
 import msgspec
 
+from argosy.base import syscalls
 from argosy.base.errors import UserError
 from argosy.base.well_known import TEMPLATES_DIR
 from argosy.deploy.images.store.entries import ENTRY_NAME, ImageStore
@@ -171,8 +172,7 @@ def create_template(name: str, *, replace: bool) -> Iterator[str]:
         os.mkdir(f"{partial}/new", 0o700)
         yield f"{partial}/new"
         open_files.sync_file_system(partial)
-        _move_away(name)
-        os.rename(f"{partial}/new", template_dir(name))
+        _put_in_place(name, f"{partial}/new")
         atomic_file.sync_parent(template_dir(name))
 
 
@@ -209,6 +209,21 @@ def _remove_empty_directories() -> None:
     with contextlib.suppress(OSError):
         os.rmdir(TEMPLATES_DIR)
         os.rmdir(os.path.dirname(TEMPLATES_DIR))
+
+
+def _put_in_place(name: str, new: str) -> None:
+    """Make a directory the template in one step, so that an interruption leaves either the old or the new one."""
+    if not os.path.exists(template_dir(name)):
+        os.rename(new, template_dir(name))
+        return
+    with locks.lock_directory(template_dir(name)):
+        try:
+            syscalls.exchange_paths(new, template_dir(name))
+        except OSError as error:  # NFS is among the file systems that cannot do this.
+            raise TemplateError(
+                f"cannot replace template {name!r} in one step ({error.strerror}), so it is unchanged; run "
+                f"`argosy template remove {name}` first"
+            ) from None
 
 
 def _move_away(name: str) -> None:
