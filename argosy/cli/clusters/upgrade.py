@@ -41,7 +41,7 @@ def upgrade(
     import asyncio
 
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.lifecycle.crash_safety import restart_check, transitions, unfinished
     from argosy.deploy.lifecycle.version_upgrade import control_plane, plan
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
@@ -56,6 +56,8 @@ def upgrade(
         version, is_resumed = config.kubernetes_version, bool(unfinished.find_unfinished(layout, COMMAND))
         if not config.api_only:
             control_plane.check_supervisor(layout)
+        if launch.is_running(layout) and (config != before or is_resumed or config.former_version_nodes):
+            restart_check.check_can_start_again(layout, config)
         if config != before or is_resumed:
             change.begin(COMMAND)
             with progress.step(f"the control plane runs {version}", to="upgrade the control plane"):

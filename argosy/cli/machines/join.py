@@ -187,7 +187,7 @@ def _resume_or_rejoin(
     from argosy.cli.startup import processes, resume
     from argosy.deploy.join import bootstrap, tokens
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.crash_safety import transitions
+    from argosy.deploy.lifecycle.crash_safety import restart_check, transitions
     from argosy.deploy.machine import address_change
     from argosy.deploy.network import host_addresses
     from argosy.deploy.spec import cluster
@@ -225,6 +225,8 @@ def _resume_or_rejoin(
         return False
     change.begin("join")
     if is_changed and transitions.prepare_stop(layout):
+        credentials = [f"{layout.node_dir(node)}/pki", layout.node_pki_dir(node)]
+        restart_check.check_can_start_again(layout, config, replaced=credentials)
         with progress.step(f"node {node} stops", to=f"stop node {node}"):
             launch.stop_cluster(layout)
     if identity is not None:

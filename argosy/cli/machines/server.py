@@ -115,7 +115,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
     from argosy.cli.cluster_config import endpoint_flags, process_flags
     from argosy.cli.startup import processes, resume
     from argosy.deploy.lifecycle import cleanup, launch
-    from argosy.deploy.lifecycle.crash_safety import transitions
+    from argosy.deploy.lifecycle.crash_safety import restart_check, transitions
     from argosy.deploy.lifecycle.store import etcd_move
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import cluster, external_etcd
@@ -162,6 +162,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
 
     def stop() -> None:
         if existing is not None and transitions.prepare_stop(layout):
+            restart_check.check_can_start_again(layout, config)
             with progress.step("the control plane stops for the change", to="stop the control plane"):
                 launch.stop_cluster(layout)
 

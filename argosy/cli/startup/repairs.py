@@ -16,13 +16,15 @@ if TYPE_CHECKING:
 def repair_or_refuse(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     """Leave a cluster that can start, and stop it first if that needs a restart. The caller holds its lock.
 
-    Raises LostFilesError, LaunchError, CatalogError, CleanupError, CommandError or OSError.
+    Raises LostFilesError, StopRefusedError, LaunchError, CatalogError, CleanupError, CommandError or OSError.
     """
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.lifecycle.crash_safety import inventory, losses, run_files
 
     if damaged := run_files.find_damage(layout):
-        losses.check_files(layout, config)  # A cluster that still serves is better than one that cannot start.
+        from argosy.deploy.lifecycle.crash_safety import restart_check
+
+        restart_check.check_can_start_again(layout, config)
         print(run_files.describe_restart(layout, config, damaged))
         with progress.step("the cluster is stopped", to="stop the cluster"):
             run_files.stop_and_clear(layout, config)
@@ -39,10 +41,10 @@ def repair_or_refuse(layout: Layout, config: ClusterConfig, progress: Progress) 
 def accept_losses(layout: Layout, paths: Sequence[str]) -> None:
     """Stop the cluster and give up these lost files, for `argosy start --accept-loss`.
 
-    Raises ValueError for a path that is not lost, LaunchError, CommandError or OSError.
+    Raises ValueError for a path that is not lost, StopRefusedError, LaunchError, CommandError or OSError.
     """
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.crash_safety import losses, transitions, unfinished
+    from argosy.deploy.lifecycle.crash_safety import losses, restart_check, transitions, unfinished
     from argosy.deploy.rootless import namespaces
 
     namespaces.enter_if_rootless(layout)
@@ -52,6 +54,7 @@ def accept_losses(layout: Layout, paths: Sequence[str]) -> None:
         if transitions.prepare_stop(layout):
             if config.in_memory:
                 raise ValueError("--accept-loss restarts the cluster, whose data is in memory; stop it first")
+            restart_check.check_can_start_again(layout, config, replaced=paths)
             with Progress().step("the cluster is stopped", to="stop the cluster"):
                 launch.stop_cluster(layout)
         for kept in losses.accept_losses(layout, config, paths):

@@ -23,6 +23,7 @@ from argosy.deploy.images.store import containerd_files, node_links, trees
 from argosy.deploy.images.store.entries import ImageStore
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import cluster_files, create
+from argosy.deploy.lifecycle.crash_safety import losses, restart_check
 from argosy.deploy.lifecycle.templates import directory
 from argosy.deploy.lifecycle.templates.directory import Description, TemplateError
 from argosy.deploy.lifecycle.templates.workloads import Workload
@@ -39,7 +40,7 @@ _SHARED_FILE: Final = re.compile(
 
 
 def check_can_save(layout: Layout, config: ClusterConfig) -> None:
-    """Raise TemplateError unless the cluster runs, and a copy of it could be complete and independent."""
+    """Raise a UserError unless the cluster runs, can start again, and a copy could be complete and independent."""
     which = cluster_name_flag(layout.name)
     writable = [mount.source for node in config.nodes for mount in node.mounts if not mount.read_only]
     if config.etcd_servers:
@@ -57,6 +58,9 @@ def check_can_save(layout: Layout, config: ClusterConfig) -> None:
     elif journal.list_faults(layout):
         problem = f"it has active faults; run `argosy chaos heal{which}` first"
     else:
+        if not config.api_only:
+            restart_check.check_can_start_again(layout, config)
+            losses.check_all_files(layout, config)  # The backup would refuse only after the stop.
         return
     raise TemplateError(f"cluster {layout.name!r} cannot be saved as a template: {problem}")
 
