@@ -39,7 +39,7 @@ def export_release(release: str, directory: Path, repository: Path = ROOT) -> Pa
 def run_release(tree: Path, cluster: Cluster, command: str, *arguments: str) -> None:
     """Run a command of an exported release on a cluster. Raises CommandFailed."""
     run(
-        [sys.executable, "-P", "-m", "argosy.cli", command, "--name", cluster.name, *arguments],
+        [sys.executable, "-P", "-m", "argosy.cli", *command.split(), "--name", cluster.name, *arguments],
         environment={"PYTHONPATH": str(tree), "KUBECONFIG": str(cluster.kubeconfig)},
         timeout_s=180.0,
     )

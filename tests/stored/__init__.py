@@ -18,6 +18,8 @@ BACKUPS = tuple(sorted(Path(__file__).parent.glob("backup-*.tar.xz")))
 """Compressed files of `argosy backup`, one for each of its formats."""
 TEMPLATES = tuple(sorted(Path(__file__).parent.glob("template-*.tar.xz")))
 """Compressed files of `argosy template export`, one for each format of templates."""
+RELEASES = tuple(sorted(Path(__file__).parent.glob("release-*.tar.xz")))
+"""Whole clusters with volumes and loaded images, and their templates, backups and recordings (`write_release`)."""
 INVENTORY = Path(__file__).with_name("inventory-10.tar.xz")
 """The directory `inventory` of the stopped cluster that the fixture `config` of `test_losses.py` writes."""
 EXTERNAL_ETCD_BACKUP = Path(__file__).with_name("external-etcd-2.tar.xz")
