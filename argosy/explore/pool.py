@@ -26,6 +26,9 @@ from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
 from argosy.explore.settings import SetupError
 from argosy.explore.spare_cpu import SpareCpu
 from argosy.host import RealClock
+from argosy.recording import secret_values
+from argosy.recording.redaction import redact_struct
+from argosy.recording.text_redaction import redact_text
 
 RUNS_PER_CPU: Final = 6
 """Even a run that goes well spends most of its time making sure that nothing more happens. While the CPUs are
@@ -89,7 +92,7 @@ class Pool:
                     if isinstance(message, Outcome):
                         self.finished += 1
                         await reader.read()  # The process has exited, so its ports are free.
-                        return message
+                        return _redact(message)
                     self._waiting[turn] = max(0.0, 1 - message.load * RUNS_PER_CPU)
                     if message.failure is not None:
                         on_suspicion(message.failure)
@@ -117,6 +120,14 @@ class Pool:
         reader, writer = await asyncio.open_connection(sock=ours, limit=MAX_MESSAGE_BYTES)
         with contextlib.closing(writer):
             yield reader, writer
+
+
+def _redact(outcome: Outcome) -> Outcome:
+    """Redact what reports and checkpoints quote. The trace stays as it is, because runs are compared by it."""
+    secret_values.known.add(outcome.secrets)
+    outcome.error = redact_text(outcome.error)
+    outcome.failure, outcome.timeline = redact_struct(outcome.failure), redact_struct(outcome.timeline)
+    return outcome
 
 
 @contextlib.contextmanager

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import binascii
 import re
+from collections.abc import Iterator
 from typing import Final
 
 REDACTED: Final = "(redacted)"
@@ -45,9 +46,14 @@ _COMMAND: Final = re.compile(
     r"""\b(?:create|patch)["', ]++(?:(?:-n|--namespace)["', =]++[\w-]++["', ]++)?secrets?\b.*"""
 )
 _CONTENT: Final = re.compile(
-    r"""(--from-literal[= ]'?[\w.-]{1,253}+=|--docker-password[= ]|(?<!\w)(?:-p|--patch)[= '"]).*"""
+    r"""(--from-literal[= ]'?[\w.-]{1,253}+=|--docker-password[= ]|(?<!\w)(?:-p|--patch)[= '"])"""
+    r"(?!(?:VALUE|PASSWORD)(?!\S)).*"
 )
 """Matches the Secret data in a kubectl command. It extends to the end of the line, because the quoting is unknown."""
+_NO_CREDENTIAL: Final = re.compile(
+    r"…|VALUE|PASSWORD|(?i:true|false|null|none|enabled|disabled|expired|invalid|missing|required|revoked)"
+)
+"""Matches switches, states, and the placeholders in the commands that `argosy why` suggests."""
 _WORDS: Final = (b"token", b"passw", b"passphrase", b"key", b"secret", b"bearer", b"authorization", b"eyj", b"@")
 _PREFIXES: Final = (b"ghp_", b"gho_", b"ghs_", b"ghu_", b"ghr_", b"github_pat_", b"glpat-")
 _SHAPES: Final = bytes(ord("a") if bytes([code]).isalnum() or code in b"+/" else code for code in range(256))
@@ -64,6 +70,18 @@ def may_contain_credential(data: bytes) -> bool:
 def is_sensitive_name(name: str) -> bool:
     """Return whether the name of a field, flag or variable says that its value is a credential."""
     return _NAME_END.search(name) is not None
+
+
+def is_credential(name: str, value: str) -> bool:
+    """Return whether a field or variable has a credential's name, and a value that could be one."""
+    return bool(value) and is_sensitive_name(name) and not _NO_CREDENTIAL.fullmatch(value)
+
+
+def find_named_values(line: str) -> Iterator[str]:
+    """Yield the passwords in URLs, and the values of settings whose names say that they are credentials."""
+    yield from (match[0].removeprefix(match[1]) for match in _IN_URL.finditer(line))
+    values = (match["quoted"] or match["bare"] for match in _NAMED.finditer(line))
+    yield from (value for value in values if not _NO_CREDENTIAL.fullmatch(value))
 
 
 def looks_random(word: str) -> bool:
@@ -97,7 +115,7 @@ def _without_value(match: re.Match[str], first_key_end: int) -> str:
     which the line's first key ends, which is used to recognize YAML.
     """
     group = "quoted" if match["quote"] else "bare"
-    if match[group] == "…" or match[group] in ("true", "false", "null", "None"):
+    if _NO_CREDENTIAL.fullmatch(match[group]):
         return match[0]
     if group == "bare" and match["sign"].endswith(":"):
         is_yaml = match.start("sign") == first_key_end and match.end() == len(match.string)

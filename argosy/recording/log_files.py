@@ -6,7 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 from io import BufferedIOBase
-from typing import Final
+from typing import BinaryIO, Final
 
 from argosy.recording.redaction import redact_log_line
 from argosy.recording.text_redaction import LineRedactor, redact_key_tail
@@ -16,7 +16,7 @@ MAX_LINE_BYTES: Final = 1 << 20
 _RUNTIME_PREFIX: Final = re.compile(r"(\S++ (stdout|stderr) )([FP]) ")
 
 
-def copy_redacted(source: BufferedIOBase, target: BufferedIOBase) -> None:
+def copy_redacted(source: BufferedIOBase, target: BufferedIOBase | BinaryIO) -> None:
     """Copy a plain log, or a container's log in the runtime's format, `TIME STREAM F|P TEXT`."""
     redactors: dict[str, LineRedactor] = defaultdict(LineRedactor)
     held = "", "", ""
@@ -26,7 +26,7 @@ def copy_redacted(source: BufferedIOBase, target: BufferedIOBase) -> None:
     _write(target, *held)
 
 
-def _write(target: BufferedIOBase, *parts: str) -> None:
+def _write(target: BufferedIOBase | BinaryIO, *parts: str) -> None:
     target.write("".join(parts).encode(errors="surrogateescape"))
 
 

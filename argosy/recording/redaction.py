@@ -1,4 +1,4 @@
-"""Removes Secrets' data, literal environment values, tokens and private keys from objects and recording lines.
+"""Removes Secrets' values, literal environment values, tokens and private keys from objects and recording lines.
 
 An API server removes a Secret's data before anything is written. The rest is removed later, when the files of all
 processes are merged into one recording, so that it does not slow down the cluster.
@@ -10,17 +10,17 @@ import base64
 import contextlib
 import re
 from collections.abc import Iterable, Iterator
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import msgspec
 
 from argosy.objects.types import JsonObject
-from argosy.recording import credentials
+from argosy.recording import credentials, secret_values
 from argosy.recording.credentials import REDACTED as REDACTED
+from argosy.recording.secret_forms import MIN_SECRET_CHARS
 from argosy.recording.text_redaction import LineRedactor, redact_key_tail, redact_text
 
-MIN_SECRET_CHARS: Final = 6
-"""The minimum length of a value that is treated as secret. Shorter values occur in other text by chance."""
+T = TypeVar("T")
 _DATA: Final = ("data", "stringData")
 _COPY: Final = re.compile(r"applied|original", re.IGNORECASE)
 """Matches the names of annotations in which tools keep a copy of what they sent, sometimes compressed."""
@@ -76,9 +76,16 @@ def may_need_redaction(encoded: bytes) -> bool:
     """Return whether JSON may hold a credential. This is a fast check: False means `redact_json` would change
     nothing.
     """
-    return any(
-        word in encoded for word in (b"env", b"data:", b"Data", b'data\\"')
-    ) or credentials.may_contain_credential(encoded)
+    return (
+        any(word in encoded for word in (b"env", b"data:", b"Data", b'data\\"'))
+        or credentials.may_contain_credential(encoded)
+        or secret_values.known.occur_in(encoded)
+    )
+
+
+def redact_struct(value: T) -> T:
+    """Return a copy of a msgspec struct or a dataclass with credentials redacted."""
+    return msgspec.convert(redact_json(msgspec.to_builtins(value)), type(value))
 
 
 def redact_json(value: Any, level: int = 0) -> Any:
@@ -100,7 +107,7 @@ def redact_json(value: Any, level: int = 0) -> Any:
     result: JsonObject = {}
     for key, item in value.items():
         name = value.get("name") if key == "value" else key
-        if item and isinstance(item, str) and isinstance(name, str) and credentials.is_sensitive_name(name):
+        if isinstance(item, str) and isinstance(name, str) and credentials.is_credential(name, item):
             result[key] = REDACTED
         elif kind == "Event" and key == "metadata" and isinstance(item, dict) and "name" in item:
             # An Event's name ends in 16 hexadecimal digits, which can look like a bootstrap token.
@@ -128,7 +135,8 @@ def _redact_env_var(item: Any) -> Any:
 
 def _redact_string(text: str, level: int) -> str:
     scrubbed = _redact_json_string(text, level)
-    return redact_text(text) if scrubbed is None else scrubbed
+    # A Secret's value may itself be JSON, and then no single string in it equals that value.
+    return redact_text(text) if scrubbed is None else secret_values.known.replace(scrubbed)
 
 
 def _redact_json_string(text: str, level: int) -> str | None:

@@ -1,4 +1,4 @@
-"""Removes credentials from text that arrives line by line, such as a container's log.
+"""Removes credentials and the known values of Secrets from text that arrives line by line, such as a log.
 
 A private key or a Secret's data spans several lines, so a `LineRedactor` remembers what it is inside of. Either end
 of a key can be missing, because logs are rotated and cut: its lines are also recognised by their own shape.
@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from argosy.recording import credentials
+from argosy.recording import credentials, secret_values
 from argosy.recording.credentials import REDACTED, looks_random
 
 MAX_KEY_GAP_LINES: Final = 8
@@ -44,13 +44,17 @@ class LineRedactor:
 
     def redact(self, text: str) -> str:
         """Return `text`, which is the stream's next line or lines, with credentials redacted."""
+        # Values go first, because a pattern may replace only a part of one.
+        return self._without_credentials(secret_values.known.replace(text))
+
+    def _without_credentials(self, text: str) -> str:
         if "\n" not in text and "\\n" not in text:
             return self._line(text)
         parts = _LINE_END.split(text)
-        parts[::2] = self.redact_all(parts[::2])
+        parts[::2] = self._redact_lines(parts[::2])
         return "".join(parts)
 
-    def redact_all(self, lines: Iterable[str]) -> Iterator[str]:
+    def _redact_lines(self, lines: Iterable[str]) -> Iterator[str]:
         """Yield each line with its credentials redacted.
 
         Each line is held back until the next one is read. If that next line has the END marker of a PEM private key,
@@ -60,7 +64,7 @@ class LineRedactor:
         for line in lines:
             if held is not None:
                 yield redact_key_tail(held, line)
-            held = self.redact(line)
+            held = self._line(line)
         if held is not None:
             yield held
 

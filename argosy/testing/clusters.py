@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import weakref
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -60,6 +61,8 @@ lapses: list[str] = []
 """The lapses of the faults that were healed since the last test ended."""
 used: dict[str, Cluster] = {}
 """The clusters that were used since the last test ended."""
+attached: weakref.WeakSet[Cluster] = weakref.WeakSet()
+"""The clusters that were not left yet. A test may reach one through a fixture that returns something else."""
 __tracebackhide__ = should_hide_traceback
 
 
@@ -97,6 +100,7 @@ class Cluster(BaseCluster):
         self._ends_recording = False
         self._frozen_processes: dict[str, Process] = {}
         self._blocking_client = BlockingClient(self.client)
+        attached.add(self)
 
     def __repr__(self) -> str:
         return f"<Cluster {self.name}>"
@@ -225,6 +229,7 @@ class Cluster(BaseCluster):
         """Leave the cluster running, but stop the spawned programs and remove the temporary kubeconfig."""
         self._end_spawned()
         self._blocking_client.close()
+        attached.discard(self)
         # Other pytest-xdist workers may still be using the recording.
         if self._ends_recording and "PYTEST_XDIST_WORKER" not in os.environ:
             from argosy.deploy.lifecycle import recording
@@ -249,6 +254,7 @@ class Cluster(BaseCluster):
         """
         used[self.name] = self
         if command in ("up", "down"):
+            self._load_secret_values()  # They are deleted with the cluster, but the test may fail later.
             self._blocking_client.close()  # The cluster may be a new one afterwards, with new certificates.
         words, end = [*command.split(), *_texts(arguments)], len(command.split())
         while end < len(words) and " ".join(words[:end]) in COMMAND_GROUPS:
@@ -467,6 +473,12 @@ class Cluster(BaseCluster):
         from argosy.deploy.spec.layout import Layout
 
         return len(require_config(Layout(self.name)).nodes)
+
+    def _load_secret_values(self) -> None:
+        """Tell this process's redactor the values that the cluster's Secrets have had."""
+        from argosy.deploy.spec.known_secrets import try_load_secret_values
+
+        try_load_secret_values(self.name)
 
     def _export_logs(self, directory: Path, timeout_s: float) -> None:
         self.argosy("export logs", str(directory), timeout_s=timeout_s)

@@ -17,6 +17,7 @@ from argosy.testing.clusters import Cluster
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
 from argosy.testing.ownership import ChecksPlugin, clusters_of, yield_to_earlier_plugins
 from argosy.testing.recordings import TestRecording
+from argosy.testing.redacted_reports import ReportRedactor
 from argosy.testing.simulated.plugin import SimulationPlugin
 
 RESULTS_PROPERTY: Final = "argosy_results"
@@ -57,6 +58,7 @@ def pytest_configure(config: pytest.Config) -> None:
         from argosy.testing.exploring import Exploring
 
         config.pluginmanager.register(Exploring(config, chosen))
+    config.pluginmanager.register(ReportRedactor())  # The last one that is registered sees a report last.
 
 
 def add_summary_note(config: pytest.Config, note: str) -> None:
@@ -131,6 +133,8 @@ class FailureReporter:
             else []
         )
         if is_kept:
+            for cluster in found:
+                cluster._load_secret_values()
             sections.append(self._save_logs(item, report, sections, found))
         sections += recorded
         if report.failed and sections:

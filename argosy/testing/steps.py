@@ -76,7 +76,9 @@ def step_lines(parent: str) -> Iterator[JsonObject]:
     """
     for number, item in enumerate(list(recorded_steps), start=1):
         words = [str(item.description)] if item.description else map(_format_argument, item.arguments)
-        name = " ".join([item.verb, *words])[:MAX_STEP_NAME_CHARS]
+        name = " ".join([item.verb, *words])
+        if len(name) > MAX_STEP_NAME_CHARS:  # The mark lets the redactor recognize a value that was cut.
+            name = f"{name[: MAX_STEP_NAME_CHARS - 1]}…"
         line = {"type": "step", "id": f"{parent}.{number}", "parent": parent, "name": name}
         yield {**line, "t": item.started_s, "state": "begun"}
         outcome = {"state": "passed"} if item.failure is None else {"state": "failed", "message": item.failure}

@@ -19,6 +19,7 @@ from argosy.control_plane.apiserver.background.aggregation.manager import Aggreg
 from argosy.control_plane.apiserver.background.flow_status import FLOW_SCHEMA_RESOURCE, FlowSchemaStatusController
 from argosy.control_plane.apiserver.background.policy_status import PolicyStatusController
 from argosy.control_plane.apiserver.background.recorder import ChangeRecorder
+from argosy.control_plane.apiserver.background.secret_tracking import track_secret_values
 from argosy.control_plane.apiserver.bootstrap import kubernetes_service, objects, rbac_objects, service_addresses
 from argosy.control_plane.apiserver.bootstrap.identity_lease import IdentityLease
 from argosy.control_plane.apiserver.config import Config
@@ -147,6 +148,8 @@ class ApiServer:
             if self.config.identity_lease_renew_s > 0:
                 identity = IdentityLease(self.pipeline, self.config, self._host)
                 tasks.append(background.spawn(identity.run(), "identity-lease"))
+            if secrets := self.components.resources.storage_resource("", "secrets"):
+                track_secret_values(secrets.cache, self.config.secret_history, self.config.secret_history_key)
             await self._set_up_recording()
             if self._faults is not None:
                 tasks.append(background.spawn(self._faults.run(), "api-faults"))

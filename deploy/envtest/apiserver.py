@@ -21,6 +21,7 @@ from argosy.control_plane.apiserver.state.request import User
 from argosy.deploy.envtest import keys, recording
 from argosy.deploy.envtest.api_flags import FLAGS, PROGRAM, read_features
 from argosy.deploy.envtest.command_line import FlagSet, UsageError
+from argosy.deploy.envtest.secret_history import add_suite_history
 from argosy.deploy.network.machine_network import HostAddressError, find_source_address
 from argosy.host import Host, real_host
 
@@ -177,7 +178,7 @@ def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
     flags, host = FlagSet(PROGRAM, FLAGS), real_host()
     try:
         flags.parse(arguments)
-        config = config_from_flags(flags, host)
+        config = add_suite_history(config_from_flags(flags, host), environment)
         versions.activate(read_features(flags))
         names = _controllers(environment)
     except (UsageError, OSError) as error:

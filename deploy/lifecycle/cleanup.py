@@ -129,6 +129,7 @@ def remove_cluster(layout: Layout) -> None:
     remove_processes_and_network(layout)
     if has_logs:
         log_directory.mark_removed(layout)
+        log_directory.redact_secret_values(layout)
     try:
         if has_run_dir:
             _empty_run_dir(layout)

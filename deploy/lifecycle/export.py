@@ -23,11 +23,14 @@ from argosy.base.errors import UserError
 from argosy.client import Client
 from argosy.deploy.linux import cgroups
 from argosy.deploy.machine import kubectl, packages
+from argosy.deploy.spec.known_secrets import load_secret_values
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.log_directory import AUDIT_LOG_PATTERN
 from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.kind import Kind
+from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.recording import private_files, redaction
+from argosy.recording import private_files, redaction, secret_values
 from argosy.recording.log_files import copy_redacted
 from argosy.recording.text_redaction import redact_text
 
@@ -38,7 +41,6 @@ EXPORTED_RESOURCES: Final = (
 )
 """The resources that are exported as tables. Those in WHOLE are also exported in full."""
 FULLY_EXPORTED_RESOURCES: Final = ("nodes", "pods", "events")
-AUDIT_LOG_PATTERN: Final = re.compile(r"-audit\.log(\.\d+)?$|-audit-")
 _IN_URL: Final = re.compile(r"(?<=://)[^/@\s\"]+(?=@)")
 _NAMED: Final = re.compile(
     r"""((?:password|token|secret|auth)\w*(?:\\?["'])?\s*[=:]\s*(?:\\?["'])?)[^"'\\,]+""", re.IGNORECASE
@@ -71,14 +73,14 @@ def create_export_dir(folder: str) -> None:
 
 def copy_logs(layout: Layout, folder: str) -> int:
     """Copy process logs to `processes/` and pod logs to `pods/NODE/`, and return the number of files."""
-    copied = _copy(layout.log_dir, folder, "processes")
+    copied = _copy(layout, layout.log_dir, folder, "processes")
     nodes = layout.nodes_dir
     for node in sorted(os.listdir(nodes)) if os.path.isdir(nodes) else ():
-        copied += _copy(f"{nodes}/{node}/var/log/pods", folder, f"pods/{node}")
+        copied += _copy(layout, f"{nodes}/{node}/var/log/pods", folder, f"pods/{node}")
     return copied
 
 
-def _copy(source: str, folder: str, place: str) -> int:
+def _copy(layout: Layout, source: str, folder: str, place: str) -> int:
     """Copy the log files under `source` to `FOLDER/PLACE` with credentials redacted, and return how many were copied.
 
     Symlinks and audit logs are skipped.
@@ -90,6 +92,7 @@ def _copy(source: str, folder: str, place: str) -> int:
                 continue
             at = os.path.normpath(os.path.join(folder, place, os.path.relpath(above, source), name))
             private_files.make_private_directories(os.path.normpath(folder), os.path.dirname(at))
+            load_secret_values(layout)
             copied += _copy_file(os.path.join(above, name), at)
     return copied
 
@@ -137,6 +140,10 @@ async def list_objects(api: Client, found: dict[str, list[JsonObject]]) -> None:
     for plural in EXPORTED_RESOURCES:
         kind = _kind(plural)
         found[plural] = (await api.resource(kind.group, kind.version, plural).list()).items
+    # An API server that an earlier release started keeps no history of its Secrets.
+    with contextlib.suppress(ApiError):  # A joined node may not list them.
+        for secret in (await api.resource("", "v1", "secrets").list()).items:
+            secret_values.known.add(secret_values.list_values(secret))
 
 
 def write_objects(found: Mapping[str, list[JsonObject]], folder: str, now_s: float) -> None:

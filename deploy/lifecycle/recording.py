@@ -12,6 +12,7 @@ from dataclasses import replace
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.known_secrets import load_secret_values
 from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
 from argosy.host import RealClock
 from argosy.recording import control_socket, file, follower, recording_dir
@@ -88,6 +89,7 @@ def read_recording(
     if settings.ended_s is None:
         missing_s = _missing_since(layout)
         settings = replace(settings, ended_s=RealClock().now(), missing_s=missing_s)
+    load_secret_values(layout)
     return _with_other_machines(
         follower.read_merged_recording(layout.recording_dir, settings, since_s, title, extra_lines), config
     )

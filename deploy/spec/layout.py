@@ -277,6 +277,8 @@ class Layout:
     """The PKI directory of a joined node, which it sees as `argosy.deploy.nodes.node.KUBELET_PKI_DIR`."""
     recording_dir = Entry(STATE, "recording")
     """The directory of the recording in progress (argosy.recording)."""
+    secret_history_dir = Entry(STATE, "secret-history")
+    """The encrypted values that Secrets have had, for redaction (argosy.recording.secret_history)."""
     images_dir = Entry(STATE, "images")
     """The directory of the image archives that are loaded into the cluster's nodes."""
     loaded_images_dir = Entry(STATE, "images/loaded", holds="the loaded images")
@@ -288,6 +290,11 @@ class Layout:
     def pki_dir(self) -> str:
         """The directory of the cluster's certificates and keys. `argosy explore` overrides it."""
         return self._pki_dir
+
+    @property
+    def secret_history_key_file(self) -> str:
+        """The key of `secret_history_dir`. Whoever has it can sign a token that reads every Secret anyway."""
+        return f"{self.pki_dir}/sa.key"
 
     # ---- the run directory
 

@@ -5,14 +5,19 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import stat
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Final
 
 from argosy.deploy.spec.layout import Layout
-from argosy.files import mounts
+from argosy.files import atomic_file, mounts
 
 REMOVED_MARKER_FILE: Final = "removed"
 """The marker file in the log directory of a removed cluster."""
+AUDIT_LOG_PATTERN: Final = re.compile(r"-audit\.log(\.\d+)?$|-audit-")
+MAX_REDACTED_BYTES: Final = 256 << 20
+"""Far more than the size at which logs are rotated."""
 _OWN_FILE: Final = re.compile(r".+\.(log|err)(\.\d+)?(\.gz)?(\.tmp)?|pytest\.(lock|new)")
 
 
@@ -20,6 +25,28 @@ def mark_removed(layout: Layout) -> None:
     """Record that the logs are those of a removed cluster, unless the disk is full."""
     with contextlib.suppress(OSError), open(_marker(layout), "a"):
         pass
+
+
+def redact_secret_values(layout: Layout) -> None:
+    """Replace the values of Secrets in the logs that stay, because a later export could no longer know them.
+
+    Audit logs are never exported. A failure is ignored, because it must not prevent the cluster's removal.
+    """
+    if not os.path.isdir(layout.secret_history_dir):
+        return
+    from argosy.deploy.spec.known_secrets import try_load_secret_values
+    from argosy.recording.secret_values import known
+
+    try_load_secret_values(layout.name)
+    for path in (Path(directory, name) for directory, names in _walk(layout) for name in names):
+        with contextlib.suppress(OSError):
+            found = path.lstat()  # A pod may have put a link or a pipe into its node's directory.
+            is_text = stat.S_ISREG(found.st_mode) and path.suffix not in (".gz", ".tmp")
+            if is_text and found.st_size <= MAX_REDACTED_BYTES and not AUDIT_LOG_PATTERN.search(path.name):
+                text = path.read_bytes().decode(errors="surrogateescape")
+                if (redacted := known.replace(text)) != text:
+                    with atomic_file.open_for_replace(str(path), 0o600, suffix=".tmp") as file:
+                        file.write(redacted.encode(errors="surrogateescape"))
 
 
 def has_foreign_logs(layout: Layout) -> bool:

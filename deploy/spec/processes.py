@@ -234,6 +234,8 @@ def _api_server(
             *("--proxy-client-key", f"{pki}/front-proxy-client.key"),
             *("--requestheader-client-ca", f"{pki}/front-proxy-ca.crt"),
             *("--recording-part", f"{layout.recording_dir}/{name}", "--component-log-dir", layout.log_dir),
+            *("--secret-history", f"{layout.secret_history_dir}/{name}"),
+            *("--secret-history-key", layout.secret_history_key_file),
             *(["--fault-injection"] if config.is_on_lan or config.api_only else []),
             *("--service-account-key", f"{pki}/sa.key", "--service-cidr", config.service_cidr),
             *("--node-port-range", NODE_PORT_RANGE, *_log(layout, name), *_extra_flags(config, "apiserver", name)),

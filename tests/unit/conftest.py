@@ -17,6 +17,7 @@ from hypothesis.internal.conjecture import providers
 from argosy import versions
 from argosy.informer import Cache
 from argosy.objects.types import JsonObject
+from argosy.recording import secret_values
 from tests.mutation_detector import MutationDetector
 from tests.programs import require_root
 from tests.soak import SOAKING
@@ -36,6 +37,7 @@ _directory_numbers = itertools.count()
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
+    secret_values.known.clear()  # The API servers of earlier tests have added theirs.
     if item.get_closest_marker("root"):
         require_root()
 

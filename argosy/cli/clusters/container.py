@@ -22,6 +22,7 @@ def register(app: typer.Typer) -> None:
     group.command("kubeconfig")(kubeconfig)
     group.command("health")(health)
     group.command("recording", hidden=True)(recording)
+    group.command("secret-values", hidden=True)(print_secret_values)
     app.add_typer(group, name="container")
 
 
@@ -84,6 +85,18 @@ def health() -> None:
 
     readiness.check_health()
     print("The cluster is ready.")
+
+
+def print_secret_values() -> None:
+    """Print the values that the cluster's Secrets have had. Only the pytest plugin uses this, to redact reports."""
+    import msgspec
+
+    from argosy.deploy.spec.known_secrets import load_secret_values
+    from argosy.deploy.spec.layout import Layout
+    from argosy.recording import secret_values
+
+    load_secret_values(Layout(well_known.read_container_cluster()))
+    print(msgspec.json.encode(list(secret_values.known)).decode())
 
 
 def recording(path: Annotated[str, typer.Argument(help="File with the request.")]) -> None:

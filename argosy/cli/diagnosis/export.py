@@ -40,6 +40,7 @@ def export_logs(
     Secrets. This also works for a broken, stopped or deleted cluster.
     """
     from argosy.deploy.lifecycle import export
+    from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.deploy.spec.layout import Layout
     from argosy.recording.redaction import redact_json
     from argosy.recording.text_redaction import redact_text
@@ -47,6 +48,7 @@ def export_logs(
     layout = Layout(name)
     if not os.path.isdir(layout.log_dir) and not os.path.isdir(layout.state_dir):
         raise FileNotFoundError(no_logs_message(name))
+    load_secret_values(layout)
     export.create_export_dir(folder)
     parts: dict[str, Callable[[], str]] = {
         "machine.txt": lambda: export.describe_host(version_line()),
@@ -93,6 +95,7 @@ def _logs(layout: Layout, folder: str) -> str:
 
 def _objects(layout: Layout, folder: str) -> str:
     from argosy.deploy.lifecycle import bring_up, export, launch
+    from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.host import RealClock
 
     config, found = launch.require_config(layout), dict[str, "list[JsonObject]"]()
@@ -111,6 +114,7 @@ def _objects(layout: Layout, folder: str) -> str:
         asyncio.run(ask())
     finally:
         if found:
+            load_secret_values(layout)
             export.write_objects(found, folder, RealClock().now())
     return ""
 

@@ -108,13 +108,16 @@ def why(flags: WhyOptions) -> None:
     The explanation includes the evidence and the command to run next. Without arguments, it covers everything
     unhealthy in the namespace. The exit code is 0 for healthy, 1 for unhealthy and 2 if the check could not be done.
     """
+    from argosy.deploy.spec.known_secrets import try_load_secret_values
     from argosy.objects.errors import ApiError
+    from argosy.recording import secret_values
     from argosy.why.explanation import sanitize_line
     from argosy.why.rules.phrases import format_unchecked
 
     try:
         as_json = is_json_output(flags.output.lower())
         report = _explain_with_etcd(flags)
+        try_load_secret_values(_select_context(flags).cluster)
     except (ApiError, ValueError, OSError) as error:
         print(
             f"argosy: {sanitize_line(error.message if isinstance(error, ApiError) else str(error))}", file=sys.stderr
@@ -124,14 +127,15 @@ def why(flags: WhyOptions) -> None:
     if as_json:
         explanations = [dataclasses.asdict(each) for each in report.found]
         result = {"is_healthy": is_healthy, "explanations": explanations, "not_checked": report.unchecked}
-        print(json.dumps({**result, "notes": report.notes, "is_well": is_healthy}, indent=1))
+        text = json.dumps({**result, "notes": report.notes, "is_well": is_healthy}, indent=1)
     else:
         text = "\n\n".join(map(str, report.found)) or sanitize_line(report.healthy_message)
         if report.notes:
             text += "\n" + "".join(f"\nNote: {note}" for note in report.notes)
         if report.unchecked:
             text += f"\n\n{format_unchecked(report.unchecked)}"
-        print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
+    text = secret_values.known.replace(text)
+    print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
     if not is_healthy:
         raise typer.Exit(EXIT_UNHEALTHY if any(each.findings for each in report.found) else EXIT_CHECK_FAILED)
 

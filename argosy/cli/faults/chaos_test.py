@@ -149,15 +149,22 @@ def check_application(options: Options) -> None:
         result = _run(options, as_json)
     except Exception as error:  # Exit code 1 would claim that there was an anomaly.
         is_expected = isinstance(error, UserError | ValueError | OSError)
-        print(
-            f"argosy: {sanitize_text(describe_error(error) if is_expected else traceback.format_exc())}",
-            file=sys.stderr,
-        )
+        problem = describe_error(error) if is_expected else traceback.format_exc()
+        print(f"argosy: {sanitize_text(_redact(problem, options.name))}", file=sys.stderr)
         raise typer.Exit(BROKEN_SETUP) from None
     from argosy.deploy.chaos.verdict.summary import build_json
+    from argosy.recording.redaction import redact_json
 
-    print(json.dumps(build_json(result), indent=1) if as_json else result)
+    print(json.dumps(redact_json(build_json(result)), indent=1) if as_json else _redact(str(result), options.name))
     raise typer.Exit(result.exit_code)
+
+
+def _redact(text: str, cluster: str) -> str:
+    from argosy.deploy.spec.known_secrets import try_load_secret_values
+    from argosy.recording.text_redaction import redact_text
+
+    try_load_secret_values(cluster)
+    return redact_text(text)
 
 
 def _run(options: Options, as_json: bool) -> ChaosTestResult:
@@ -208,4 +215,5 @@ def _run(options: Options, as_json: bool) -> ChaosTestResult:
         overlap=options.overlap,
         max_downtime_s=parse_duration_flag(options.max_downtime, "--max-downtime") if options.max_downtime else None,
     )
-    return run_test(options.name, chosen, lambda text: print(text, file=sys.stderr if as_json else None, flush=True))
+    stream = sys.stderr if as_json else None
+    return run_test(options.name, chosen, lambda text: print(_redact(text, options.name), file=stream, flush=True))

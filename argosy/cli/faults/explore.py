@@ -41,6 +41,8 @@ def explore(options: Options) -> None:
     2 if the operator or the scenario does not work even without faults, and 3 if too little was tested to tell.
     """
     from argosy.explore.core.report import Report, build_json, build_junit, format_report
+    from argosy.recording import secret_values
+    from argosy.recording.text_redaction import redact_text
 
     replay_command, report, problem = partial(_build_replay_command, options), Report(is_judged=False), ""
     try:
@@ -49,13 +51,14 @@ def explore(options: Options) -> None:
             Path(options.junit).write_bytes(build_junit(report, replay_command, "the exploration did not finish"))
         report = _run(options)
     except (UserError, ValueError, OSError) as error:
-        problem = describe_error(error)
+        problem = redact_text(describe_error(error))
     except Exception:  # Exit code 1 would claim that there are findings.
-        problem = traceback.format_exc()
+        problem = redact_text(traceback.format_exc())
     if options.junit and os.access(options.junit, os.W_OK) and not os.path.isdir(options.junit):
         Path(options.junit).write_bytes(build_junit(report, replay_command, problem))
     if options.as_json:
-        print(json.dumps({**build_json(report, replay_command), "error": problem or None}, indent=2))
+        text = json.dumps({**build_json(report, replay_command), "error": problem or None}, indent=2)
+        print(secret_values.known.replace(text))
     if problem:
         print(f"argosy: {sanitize_text(problem)}", file=sys.stderr)
         raise typer.Exit(BROKEN_SETUP)

@@ -29,6 +29,7 @@ from argosy.explore.core.points import CHECKS, Point, describe_point
 from argosy.explore.core.rules import explain_rule
 from argosy.explore.core.timeline import describe_call
 from argosy.objects.types import JsonObject
+from argosy.recording import secret_values
 
 MAX_SHOWN: Final = 12
 MAX_DIFFERENCES: Final = 6
@@ -410,5 +411,5 @@ def capitalize(text: str) -> str:
 
 
 def printable(text: str) -> str:
-    """Return the text without terminal escapes and the characters that XML forbids."""
-    return _UNPRINTABLE.sub("", text)
+    """Return the text without Secrets' values, terminal escapes and the characters that XML forbids."""
+    return secret_values.known.replace(_UNPRINTABLE.sub("", text))

@@ -14,6 +14,7 @@ from argosy.explore.core.findings import Failure
 from argosy.explore.core.points import describe_write
 from argosy.explore.gotest.runner import Run
 from argosy.explore.gotest.transcript import FRAME, Name, Request, Transcript, is_framework_line
+from argosy.recording.text_redaction import LineRedactor, redact_text
 
 MAX_LOG_LINES: Final = 8
 MAX_SEARCHED_LINES: Final = 2000
@@ -75,6 +76,7 @@ def quote_failure(name: Name, run: Run, root: str) -> list[str]:
     """Return a heading and a failed test's message, with paths relative to `root`."""
     outcome = run.transcript.tests.get(name)
     message = (outcome.message if outcome else []) or [run.transcript.crash or run.problem]
+    message = redact_text("\n".join(message)).split("\n")
     heading = "The test fails with:" if outcome else "The suite fails before the test starts:"
     return [heading, *(f"  {line.replace(f'{root}/', '')[:MAX_LINE_CHARS]}" for line in message)]
 
@@ -155,7 +157,8 @@ def read_ending(run: Run) -> str:
 
 def _read_lines(run: Run, start: int, end: int) -> list[str]:
     with run.log.open(encoding="utf-8", errors="replace", newline="\n") as file:
-        return [line.rstrip() for line in islice(file, start, end)]
+        redactor = LineRedactor()
+        return [redactor.redact(line.rstrip()) for line in islice(file, start, end)]
 
 
 def _shorten_line(line: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import io
 import math
 import os
 import signal
@@ -32,6 +33,7 @@ from argosy.explore.gotest.transcript import Name, Transcript
 from argosy.explore.settings import Settings, SetupError
 from argosy.files import atomic_file
 from argosy.host import RealClock
+from argosy.recording import log_files
 from argosy.tasks import background
 
 NO_RESULT_REMEDY: Final = (
@@ -359,7 +361,8 @@ class _Exploration:
         path = os.path.join(self._settings.results_dir, f"go-test-{label}.log")
         try:
             os.makedirs(self._settings.results_dir, mode=0o700, exist_ok=True)
-            atomic_file.write(path, log, 0o600)
+            with atomic_file.open_for_replace(path, 0o600) as file:
+                log_files.copy_redacted(io.BytesIO(log), file)
         except OSError as error:
             self._note(f"The run's output cannot be saved: {describe_error(error)}")
             return []

@@ -15,6 +15,7 @@ from typing import Final
 
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.envtest import assets
+from argosy.deploy.envtest.secret_history import create_suite_history, load_suite_secrets
 from argosy.deploy.machine import kubectl
 from argosy.explore.gotest import processes
 from argosy.explore.gotest.packages import GINKGO, Suite
@@ -77,6 +78,7 @@ def prepare_environment(directory: Path, settings: Settings, inherited: Mapping[
                 (home / path.name).symlink_to(path)
     return {name: value for name, value in inherited.items() if name not in (*CLEARED, *SAFE_PATH_ENV)} | {
         "HOME": str(home),
+        **create_suite_history(directory),
         "KUBEBUILDER_ASSETS": str(scripts),
         # These outrank a KUBEBUILDER_ASSETS or BinaryAssetsDirectory that the suite sets.
         "TEST_ASSET_ETCD": str(scripts / "etcd"),
@@ -148,6 +150,7 @@ class Runner:
         with log.open("ab") as output:
             async with processes.start(command, Path(package.dir), environment, output, output) as process:
                 run = await _follow(process, log, limit_s)
+        load_suite_secrets(self._environment)
         self._description = run.transcript.description or self._description
         if not plan.fault and run.longest_wait_s < limit_s:
             self._slowest_s = max(self._slowest_s, run.longest_wait_s)

@@ -15,6 +15,8 @@ from argosy.explore.core.timeline import Timeline
 from argosy.explore.core.trace import Ref, Trace
 from argosy.explore.settings import Settings
 from argosy.objects.types import JsonObject
+from argosy.recording import secret_values
+from argosy.recording.secret_values import SecretValue
 
 MAX_MESSAGE_BYTES: Final = 512 << 20
 
@@ -83,6 +85,8 @@ class Outcome(Struct, tag=True):
     faults: list[JsonObject] = []
     recording: str = ""
     timeline: Timeline = field(default_factory=Timeline)
+    secrets: list[SecretValue] = field(default_factory=lambda: list(secret_values.known))
+    """The values that the run's Secrets had, which the explorer redacts from its reports."""
 
 
 async def read_traces(path: str) -> list[Trace]:

@@ -201,6 +201,7 @@ def _build_config(port: int, nodes: int, disabled_controllers: Sequence[str] = (
             "--namespace-deletion-delay=0",  # A run would take the silence for a steady state.
             *[f"--controllers={controllers}"] * bool(disabled_controllers),
         ],
+        "apiserver": ["--secret-history="],  # The values then go to the redactor of the run's own process.
         "scheduler": ["--no-leader-elect"],
         "hollow": ["--job-s", "0.3", "--skip-probe-delays"],
     }

@@ -10,6 +10,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
+import msgspec
+
 from argosy.client import Client
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.objects.types import JsonObject
@@ -121,6 +123,13 @@ class ContainerCluster(Cluster):
 
     def _count_nodes(self) -> int:
         return len(self.get("nodes")["items"])
+
+    def _load_secret_values(self) -> None:
+        from argosy.recording import secret_values
+
+        with contextlib.suppress(ContainerError, ValueError):  # The container may be gone, or of an earlier release.
+            printed = self.container.argosy("container", "secret-values").stdout
+            secret_values.known.add(msgspec.json.decode(printed, type=list[secret_values.SecretValue]))
 
     def _export_logs(self, directory: Path, timeout_s: float) -> None:
         inside = self.container.new_path()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+from collections import defaultdict
 from collections.abc import Iterator
 
 import orjson
@@ -10,6 +12,8 @@ from argosy.base.terminal import sanitize_text
 from argosy.deploy.chaos.verdict.result import ChaosTestResult
 from argosy.deploy.chaos.verdict.transactions.findings import encode_steps
 from argosy.deploy.chaos.verdict.transactions.model import Transaction
+from argosy.recording.redaction import redact_log_line
+from argosy.recording.text_redaction import LineRedactor, redact_text
 
 
 def render_history(result: ChaosTestResult) -> bytes:
@@ -18,7 +22,7 @@ def render_history(result: ChaosTestResult) -> bytes:
     for anomaly in result.anomalies:
         for operation in anomaly.operations:
             anomalies.setdefault(id(operation), []).append(anomaly.kind)
-    lines = bytearray()
+    lines, redact = bytearray(), functools.cache(redact_text)
     for each in result.operations:
         line: dict[str, object] = {
             "kind": each.kind,
@@ -29,7 +33,7 @@ def render_history(result: ChaosTestResult) -> bytes:
             "ended_s": each.ended_s,
             "outcome": each.outcome,
             "was_unready": each.was_unready,
-            "error": each.error.encode(errors="replace").decode(),
+            "error": redact(each.error).encode(errors="replace").decode(),
             "anomalies": anomalies.get(id(each), ()),
         }
         if isinstance(each, Transaction):
@@ -41,6 +45,8 @@ def render_history(result: ChaosTestResult) -> bytes:
 def render_log(result: ChaosTestResult) -> bytes:
     """Return the containers' logs, the faults and the cluster's events in one sequence, on the report's clock."""
     entries = sorted(_list_entries(result), key=lambda entry: entry[0])
+    redactors: dict[str, LineRedactor] = defaultdict(LineRedactor)
+    entries = [(at_s, source, redact_log_line(text, redactors[source])) for at_s, source, text in entries]
     return "".join(f"{at_s:8.3f} {sanitize_text(f'{source}: {text}')}\n" for at_s, source, text in entries).encode(
         errors="replace"
     )

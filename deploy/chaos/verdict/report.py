@@ -14,6 +14,7 @@ from argosy.deploy.chaos.verdict.result import ChaosTestResult
 from argosy.deploy.chaos.verdict.transactions import drawing, findings
 from argosy.deploy.chaos.verdict.transactions.elle import render_elle_history
 from argosy.files import atomic_file
+from argosy.recording.text_redaction import redact_text
 
 DEFAULT_DIRECTORY: Final = "argosy-results"
 
@@ -40,7 +41,7 @@ def save_report(result: ChaosTestResult) -> None:
         if result.operations:
             atomic_file.write(f"{stem}.history.jsonl", evidence.render_history(result), 0o644)
             result.history_file = f"{stem}.history.jsonl"
-            # Applications may log secrets.
+            # Redaction cannot find every secret that an application logs.
             atomic_file.write(f"{stem}.pods.log", evidence.render_log(result), 0o600)
             result.log_file = f"{stem}.pods.log"
         if transactions := result.transactions:
@@ -52,6 +53,11 @@ def save_report(result: ChaosTestResult) -> None:
         result.notes.append(f"the report could not be written: {describe_error(error)}")
 
 
+def _redact_expression(value: object) -> object:
+    """Redact a text that the template prints. Markup comes from macros, whose own expressions were redacted."""
+    return redact_text(value) if type(value) is str else value
+
+
 def render_report(result: ChaosTestResult) -> str:
     """Return the report as HTML."""
     environment = jinja2.Environment(
@@ -60,6 +66,7 @@ def render_report(result: ChaosTestResult) -> str:
         trim_blocks=True,
         lstrip_blocks=True,
         undefined=jinja2.StrictUndefined,
+        finalize=_redact_expression,
     )
     environment.filters["number"] = "{:,}".format
     environment.filters["seconds"] = "{:.1f} s".format

@@ -51,6 +51,7 @@ from argosy.deploy.chaos.verdict.waiting import POLL_S
 from argosy.deploy.chaos.verdict.workloads.address import remove_password
 from argosy.deploy.chaos.verdict.workloads.catalog import load_workload
 from argosy.deploy.rootless import namespaces
+from argosy.deploy.spec.known_secrets import load_secret_values
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 from argosy.informer import InformerFactory
@@ -88,6 +89,7 @@ def run_test(cluster: str, options: ChaosTestOptions, say: Callable[[str], None]
         result.doubts.append("no fault ran, so nothing was tested")
     result.notes += lapses
     timeline.record_result(Layout(cluster), result)
+    load_secret_values(Layout(cluster))
     report.save_report(result)
     return result
 

@@ -68,6 +68,8 @@ class ResourceCache:
         """The keys of objects that could not be decrypted, each with the reason."""
         self.has_synced = False
         """Whether all objects could be decrypted at some time, as an informer needs in order to sync."""
+        self.on_put: Callable[[CacheEntry, CacheEntry | None], None] | None = None
+        """Called with each object that is listed or changed, and its earlier state, before any watcher sees it."""
 
     def __len__(self) -> int:
         return len(self._contents.by_key)
@@ -139,6 +141,9 @@ class ResourceCache:
     def replace_contents(self, contents: CacheContents, revision: int) -> None:
         """Replace the contents with a full list at `revision`, and close all watchers, which have missed changes."""
         viewed = self._contents.by_key  # Admission plugins hold views of this very dict, from `entries`.
+        if self.on_put is not None:
+            for key, entry in contents.by_key.items():
+                self.on_put(entry, viewed.get(key))
         viewed.clear()
         viewed.update(contents.by_key)
         self._contents, contents.by_key = contents, viewed
@@ -181,6 +186,8 @@ class ResourceCache:
             return
         if entry is not None:
             self._contents.put(entry, old)
+            if self.on_put is not None:
+                self.on_put(entry, old)
         elif old is not None:
             self._contents.remove(old)
         self._views.apply_change(entry, old)

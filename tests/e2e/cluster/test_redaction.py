@@ -1,0 +1,95 @@
+"""Test that the values of Secrets, even former ones, reach nothing that Argosy writes for sharing."""
+
+import gzip
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from argosy.deploy.spec.layout import Layout
+from argosy.testing import Cluster
+
+FORMER, CURRENT = "Vk9mQ2xw7Lp0", "Zr5tYh3nBc8d"
+FAILING_TESTS = """
+import logging, os, warnings
+import pytest
+from argosy.testing import Cluster, CommandFailed
+
+VALUE = os.environ["VALUE"]
+
+@pytest.fixture
+def own():
+    cluster = Cluster.start(api_only=True, nodes=0)
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": {"k": VALUE}}
+    cluster.apply(secret)
+    yield cluster
+    cluster.stop()
+    print("after its removal", VALUE)
+
+def test_fails(own, record_property):
+    own.delete("secret", "db")
+    print("printed", VALUE)
+    logging.warning("logged %s", VALUE)
+    warnings.warn(f"warned {VALUE}")
+    record_property("property", VALUE)
+    own.spawn("echo", "spawned", VALUE).process.wait()
+    with pytest.raises(CommandFailed, match=VALUE) as failure:
+        own.get("pod", VALUE)
+    token = failure.value
+    raise RuntimeError(f"raised {VALUE}") from token
+
+def test_passes():
+    print("printed later", VALUE)
+
+def test_skips():
+    pytest.skip(f"skipped {VALUE}")
+"""
+
+
+def read_all(directory: Path) -> str:
+    files = [path for path in directory.rglob("*") if path.is_file()]
+    contents = (gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes() for path in files)
+    return b"".join(contents).decode(errors="replace")
+
+
+def test_the_export_of_a_stopped_or_removed_cluster_has_no_value(tmp_path: Path) -> None:
+    cluster = Cluster.start(api_only=True, nodes=0)
+    try:
+        cluster.argosy("record start", check=False)
+        for value in (FORMER, CURRENT):
+            cluster.apply(
+                {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "stringData": {"k": value}}
+            )
+        data = {"note": f"{FORMER} then {CURRENT}"}
+        cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": data})
+        cluster.argosy("stop")
+        Path(Layout(cluster.name).log_file("program")).write_text(data["note"])
+        cluster.argosy("export logs", tmp_path / "stopped")
+        (tmp_path / "recorded").mkdir()
+        cluster.argosy("record save", tmp_path / "recorded/run.jsonl")
+        assert FORMER not in read_all(Path(Layout(cluster.name).secret_history_dir))
+    finally:
+        cluster.stop()
+    cluster.argosy("export logs", tmp_path / "removed")
+    for name in ("stopped", "recorded", "removed"):
+        text = read_all(tmp_path / name)
+        assert "(redacted) then (redacted)" in text and FORMER not in text and CURRENT not in text
+
+
+def test_nothing_that_pytest_writes_has_a_value(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(FAILING_TESTS)
+    flags = ["-rA", "--showlocals", "--junitxml=junit.xml", "-o", "junit_logging=all", "-p", "no:cacheprovider"]
+    environment = {**os.environ, "VALUE": CURRENT}
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", *flags],
+        cwd=tmp_path,
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert "1 failed, 1 passed, 1 skipped" in done.stdout, done.stdout
+    for word in ("printed", "logged", "warned", "spawned", "raised", "later", "skipped", "removal"):
+        assert f"{word} (redacted)" in done.stdout
+    assert "token = failure.value" in done.stdout
+    assert CURRENT not in done.stdout + read_all(tmp_path)
