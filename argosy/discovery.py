@@ -9,7 +9,7 @@ It reads the apidiscovery.k8s.io/v2 documents (KEP-3352).
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
@@ -19,13 +19,6 @@ if TYPE_CHECKING:
     from argosy.sdk.resource import Resource
 
 PATHS = ("/api", "/apis")
-
-
-NEWCOMERS: Final = (
-    ("apiextensions.k8s.io", "v1", "customresourcedefinitions"),
-    ("apiregistration.k8s.io", "v1", "apiservices"),
-)
-"""The resources to watch in order to notice when other resources are added or removed."""
 
 
 @dataclass(frozen=True)
@@ -125,27 +118,6 @@ async def discover_all_versions(client: Documents) -> Discovery:
         for item in (document.get("items") or ()) if is_aggregated else await _aggregate(client, path, document):
             _collect_group(item, found, stale)
     return Discovery(tuple(found), tuple(stale))
-
-
-async def discover_group(client: Documents, name: str) -> list[ApiResource]:
-    """Return the resources of one named API group, once for each version, or none if the group is not served.
-
-    Raises ApiError if the group or one of its versions cannot be read.
-    """
-    try:
-        group = await client.get_raw(f"/apis/{name}")
-    except errors.ApiError as error:
-        if error.code == 404:
-            return []
-        raise
-    found: list[ApiResource] = []
-    stale: list[str] = []
-    listed = {"groups": [{"name": name, "versions": group.get("versions") or ()}]}
-    for item in await _aggregate(client, "/apis", listed):
-        _collect_group(item, found, stale)
-    if stale:
-        raise errors.unavailable(f"cannot discover the resources of {', '.join(stale)}")
-    return found
 
 
 async def _aggregate(client: Documents, path: str, document: JsonObject) -> list[JsonObject]:

@@ -214,14 +214,13 @@ class NodeAgent:
     # The pod workers' context
 
     def _referenced_objects(self, informers: InformerFactory) -> ReferencedObjects:
-        at_once = not self.config.pod_sync_period_s
         return ReferencedObjects(
-            self._client, informers.single_object, self._wake, self._labels, self._is_live, syncs_on_change=at_once
+            self._client, informers.single_object, self._wake, self._on_content_changed, self._labels, self._is_live
         )
 
     def _node_context(self) -> NodeContext:
-        name, at_once = self.config.node_name, not self.config.pod_sync_period_s
-        return NodeContext(name, self._host, self._client, self.recorder, self._node_informer, self._wake, at_once)
+        name, node = self.config.node_name, self._node_informer
+        return NodeContext(name, self._host, self._client, self.recorder, node, self._wake, self._on_content_changed)
 
     def _pod_context(self) -> PodContext:
         machine, config, lookup = self.machine, self.config, self.objects.get
@@ -245,7 +244,6 @@ class NodeAgent:
             max_restart_delay_s=config.max_container_restart_period,
             sync_period_s=config.pod_sync_period_s,
             upstream_timing=config.upstream_timing,
-            finish_pod_start=config.finish_pod_start,
             cpu_period_us=round(config.cpu_cfs_quota_period * 1e6),
         )
         return PodContext(
@@ -318,6 +316,10 @@ class NodeAgent:
 
     def _wake(self, pod_uid: str) -> None:
         self.pods.wake(pod_uid)
+
+    def _on_content_changed(self, pod_uid: str) -> None:
+        if worker := self.pods.workers.get(pod_uid):
+            worker.on_content_changed()
 
     def _is_live(self, pod_uid: str) -> bool:
         worker = self.pods.workers.get(pod_uid)

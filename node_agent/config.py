@@ -18,6 +18,7 @@ DEFAULT_HARD_EVICTION_THRESHOLDS = (
 )
 """Upstream's default hard eviction thresholds (pkg/kubelet/apis/config/v1beta1, `defaults_linux.go`)."""
 USER_IDS_PER_POD = 1 << 16
+DEFAULT_SYNC_FREQUENCY_S = 10.0
 UPSTREAM_SYNC_FREQUENCY_S = 60.0
 DEFAULT_PARALLEL_PULLS = 4
 
@@ -192,10 +193,10 @@ class Config:
         40, "duration of the node's lease; it is renewed after a quarter of it", read=_positive_int
     )
     upstream_timing: bool = option(False, "use upstream's delays where this kubelet is otherwise quicker")
-    finish_pod_start: bool = option(False, "finish starting a pod that is deleted early, and only then stop it")
+    finish_pod_start: bool = option(False, "ignored; accepted because the nodes of release 0.7.0 pass it")
     sync_frequency: float = option(
         0.0,
-        "interval of pod syncs, which update mounted ConfigMaps and Secrets; 0: update those at once",
+        "interval of pod syncs, which update mounted ConfigMaps and Secrets; 0: 10 s, or 60 s with upstream timing",
         read=parse_seconds,
     )
     runtime_request_timeout: float = option(120.0, "timeout of most calls to the runtime", read=parse_seconds)
@@ -271,8 +272,10 @@ class Config:
 
     @property
     def pod_sync_period_s(self) -> float:
-        """The interval of the pod syncs for which mounted ConfigMaps and Secrets wait, or 0 if they do not."""
-        return self.sync_frequency or (UPSTREAM_SYNC_FREQUENCY_S if self.upstream_timing else 0.0)
+        """The interval of the pod syncs for which mounted ConfigMaps and Secrets wait."""
+        return self.sync_frequency or (
+            UPSTREAM_SYNC_FREQUENCY_S if self.upstream_timing else DEFAULT_SYNC_FREQUENCY_S
+        )
 
     @property
     def relist_period_s(self) -> float | None:

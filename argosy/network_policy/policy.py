@@ -14,6 +14,7 @@ from typing import Final
 
 from argosy.objects import meta, names, selectors
 from argosy.objects.names import normalize_legacy_ip
+from argosy.objects.sandbox_addresses import read_addresses
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
@@ -113,7 +114,7 @@ def strip_unused_pod_fields(pod: JsonObject) -> JsonObject:
             "hostNetwork": bool(spec.get("hostNetwork")),
             "containers": [{"ports": item["ports"]} for item in containers if item.get("ports")],
         },
-        "status": {name: status[name] for name in ("phase", "podIP", "podIPs") if name in status},
+        "status": {"phase": status.get("phase"), "podIPs": [{"ip": ip} for ip in read_addresses(pod)]},
     }
 
 
@@ -122,7 +123,7 @@ def parse_pod(obj: JsonObject) -> Pod | None:
     spec, status = meta.spec(obj), meta.status(obj)
     if spec.get("hostNetwork") or status.get("phase") in TERMINAL_PHASES or not spec.get("nodeName"):
         return None
-    addresses = [str(item.get("ip") or "") for item in status.get("podIPs") or ()] or [str(status.get("podIP") or "")]
+    addresses = read_addresses(obj)
     ports = [
         NamedPort(str(port.get("protocol") or "TCP"), str(port["name"]), int(port.get("containerPort") or 0))
         for container in spec.get("containers") or ()

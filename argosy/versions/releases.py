@@ -53,8 +53,10 @@ RELEASE_CHANGES: Final = {
     "RecordedRelease": ReleaseChange("0.6.0"),
     # Objects are pruned when they are read, so this would erase data that earlier releases stored.
     "AdditionalPropertiesPruning": ReleaseChange("0.6.0"),
-    # Earlier clusters like kind's keep their timing, and a `cluster.json` that their release can read.
+    # Earlier clusters like kind's keep a `cluster.json` that their release can read.
     "RecordedLikeKind": ReleaseChange("0.7.0"),
+    # Earlier clusters stored a Corefile with a TTL of 5 seconds, which their next start raises.
+    "UpstreamDnsTtl": ReleaseChange("0.8.0"),
 }
 
 UNRECORDED_VERSION: Final = "1.36"

@@ -348,6 +348,7 @@ CHANGES: Final = {
     "CronJobPodConditionDefaulting": "1.34",
     "DRAHealthV1": "1.37",
     "DeviceClaimFieldDropping": "1.35",
+    "EarlyReadyToStartCondition": "1.36",
     "EffectiveDefaultStorageClass": "1.37",
     "EvictionForbiddenCauses": "1.37",
     "ExternalIPsDeprecation": "1.36",

@@ -8,6 +8,9 @@ from dataclasses import dataclass
 from argosy.daemon.flags import option
 from argosy.objects import load_balancer
 
+DEFAULT_DISCOVERY_PERIOD_S = 10.0
+UPSTREAM_DISCOVERY_PERIOD_S = 30.0
+
 
 @dataclass(frozen=True)
 class Config:
@@ -87,6 +90,9 @@ class Config:
     concurrent_namespace_syncs: int = option(10, "namespaces synced concurrently")
     namespace_deletion_delay: float = option(5.0, "seconds before a deleted namespace is emptied")
     upstream_timing: bool = option(False, "use upstream's delays where the controllers are otherwise quicker")
+    discovery_period: float = option(
+        0.0, "seconds until the garbage collector and quotas notice a new CRD; 0: 10, or 30 with upstream timing"
+    )
     pvclaimbinder_sync_period: float = option(
         0.0, "seconds between attempts to bind a pending PVC; 0: as soon as a PV or StorageClass appears"
     )
@@ -111,11 +117,19 @@ class Config:
     pod_gc_period: float = option(20.0, "seconds between pod garbage collections")
     pod_gc_quarantine: float = option(40.0, "seconds that a node must be missing before its pods are removed")
 
+    @property
+    def discovery_period_s(self) -> float:
+        """The seconds between the API discoveries of the garbage collector and of the quota controller."""
+        default_s = UPSTREAM_DISCOVERY_PERIOD_S if self.upstream_timing else DEFAULT_DISCOVERY_PERIOD_S
+        return self.discovery_period or default_s
+
     def validate(self) -> None:
         """Validate the flags. Raises ValueError with a message that names the invalid flag."""
         for name in ("node_monitor_period", "node_monitor_grace_period", "pod_gc_period"):
             if getattr(self, name) <= 0:
                 raise ValueError(f"--{name.replace('_', '-')} must be positive")
+        if self.discovery_period < 0:
+            raise ValueError("--discovery-period must not be negative")
         if bool(self.cluster_signing_certificate) != bool(self.cluster_signing_key):
             raise ValueError("--cluster-signing-certificate and --cluster-signing-key must be set together")
         sizes = {4: self.node_cidr_mask_size_ipv4, 6: self.node_cidr_mask_size_ipv6}

@@ -7,6 +7,7 @@ the administrator. On a joined machine it connects over the network as the node.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import copy
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
@@ -249,8 +250,9 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
     if component_pods.DNS_NAME in component_pods.list_replaced(replaced_components.load_states(layout)):
         wanted = []
     elif topology.dns is not None:
-        corefile = config_maps.default_config_map(config.cluster_domain, upstream_ttl=config.upstream_timing)
-        wanted.append(("", "v1", "configmaps", corefile))
+        wanted.append(("", "v1", "configmaps", config_maps.default_config_map(config.cluster_domain)))
+        if not config.features.enabled["UpstreamDnsTtl"]:
+            await _raise_dns_ttl(api, config.cluster_domain)
     ca_pem = await asyncio.to_thread(Path(f"{layout.pki_dir}/ca.crt").read_text, "ascii")
     if config.metrics:
         wanted += addon_objects.build_metrics_objects([item.ip for item in topology.control_planes])
@@ -307,6 +309,15 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
         upstream_timing=config.upstream_timing,
     )
     await retry_until_done(partial(_publish, api, info), "cannot publish the ConfigMap cluster-info", timeout_s)
+
+
+async def _raise_dns_ttl(api: Client, domain: str) -> None:
+    """Give an earlier release's Corefile the current TTL, unless a user has edited it."""
+    # A webhook or a quota that rejects writes must not keep the cluster from starting. The next start tries again.
+    with contextlib.suppress(ApiError):
+        stored = await api.configmaps.get(config_maps.MAIN_CONFIG_MAP, namespace=config_maps.NAMESPACE)
+        if raised := config_maps.raise_former_ttl(stored, domain):
+            await api.configmaps.update(raised)
 
 
 async def _delete_legacy_binding(api: Client, binding: str) -> bool:

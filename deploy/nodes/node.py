@@ -181,7 +181,6 @@ def _kubelet_flags(
         *(("--loopback-registry-hosts", loopback_registries.LOOPBACK_FALLBACK_DIR) if config.is_on_lan else ()),
         *(("--rootless-id-count", str(ROOTLESS_ID_COUNT)) if is_in_rootless_cluster() else ()),
         *config.timing_flags,
-        *(("--finish-pod-start",) if config.like_kind and config.features.enabled["RecordedLikeKind"] else ()),
         *config.kubelet,
         *(
             ()
@@ -221,7 +220,6 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
         secrets.proxy,
         *("--node-name", node.name, "--node-ip", ",".join(place.ips), "--cluster-cidr", config.cluster_cidr),
         *("--proxy-mode", config.proxy_mode),
-        *(("--min-sync-period-s", "1") if config.upstream_timing else ()),
         *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.ip_families else ()),
         *(() if config.cni == "auto" else ("--cni", config.cni)),
         *(() if config.is_on_lan else ("--own-machine", "--service-cidr", config.service_cidr)),

@@ -35,12 +35,15 @@ class FaultGate(FaultHooks):
         """Return whether a `failure` fault keeps this container from starting."""
         return container_name in self._manager.held.get(pod_uid, ())
 
-    async def before_create(self, pod_uid: str) -> None:
-        """Wait until every fault that matches the pod has taken it into account, here and on other nodes."""
+    async def before_create(self, pod_uid: str) -> bool:
+        """Wait until every fault that matches the pod has taken it into account, here and on other nodes.
+
+        Return False if the pod must stop before that, because a fault may never list a deleted pod.
+        """
         manager = self._manager
         worker = manager.workers.get(pod_uid)
         if worker is None or meta.is_static(worker.pod):  # A static pod must start without an API server.
-            return
+            return True
         await manager.informer.wait_synced()
 
         def obstacle(fault_name: str) -> str:
@@ -54,6 +57,8 @@ class FaultGate(FaultHooks):
         for fault in manager.informer.list():
             subject = Subject(meta.uid(fault), pod_uid, meta.key(worker.pod))
             while subject not in manager.escaped and obstacle(meta.name(fault)):
+                if worker.is_stopping:
+                    return False
                 if manager.clock.monotonic() >= deadline_s:
                     manager.escaped[subject] = functools.partial(obstacle, meta.name(fault))
                     await manager.sync_now()
@@ -61,6 +66,7 @@ class FaultGate(FaultHooks):
                     await asyncio.sleep(POLL_S)
         if manager.targets(pod_uid):
             await manager.sync_now()
+        return True
 
     @contextlib.asynccontextmanager
     async def starting(self, pod_uid: str) -> AsyncIterator[None]:

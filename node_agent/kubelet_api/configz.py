@@ -88,7 +88,7 @@ def build_configz(config: Config) -> JsonObject:
 
 def _timing(config: Config) -> JsonObject:
     return {
-        **({"syncFrequency": format_go_duration(period_s)} if (period_s := config.pod_sync_period_s) else {}),
+        "syncFrequency": format_go_duration(config.pod_sync_period_s),
         "runtimeRequestTimeout": format_go_duration(config.runtime_request_timeout),
         "volumeStatsAggPeriod": format_go_duration(config.volume_stats_agg_period),
         "serializeImagePulls": config.parallel_image_pulls == 1,

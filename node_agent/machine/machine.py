@@ -120,8 +120,8 @@ class NodeContext:
     """The informer that watches only this Node."""
     wake_pod: Callable[[str], None]
     """Triggers a sync of the pod with the given UID."""
-    syncs_on_change: bool = True
-    """Whether a pod is synced as soon as the content of a volume changes. Upstream waits for its periodic sync."""
+    on_content_changed: Callable[[str], None]
+    """Reports that files of the pod with the given UID are outdated. They are written at its next periodic sync."""
 
 
 class VolumesFactory(Protocol):

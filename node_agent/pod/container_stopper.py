@@ -68,8 +68,8 @@ class ContainerStopper:
     ) -> HookError | None:
         """Run a container's postStart hook, and return its error, if any.
 
-        If the caller is cancelled, the hook continues, and stopping the container waits for it. Programs rely on
-        preStop running after postStart, which upstream ensures by never interrupting a start.
+        If a node shutdown cancels the caller, the hook continues, and stopping the container waits for it. Programs
+        rely on preStop running after postStart, which upstream ensures by never interrupting a start.
         """
 
         async def run() -> HookError | None:

@@ -56,11 +56,9 @@ class PodSettings:
     rootless_id_count: int = 0
     """The number of user and group IDs that a rootless node has, or 0 on any other node."""
     max_restart_delay_s: float = backoff.MAX_DELAY_S
-    sync_period_s: float = 0.0
-    """The `syncFrequency`, or 0 if changes of ConfigMaps and Secrets trigger a sync instead."""
+    sync_period_s: float = 10.0
+    """The `syncFrequency`, for which changes of mounted ConfigMaps and Secrets wait."""
     upstream_timing: bool = False
-    finish_pod_start: bool = False
-    """Whether a deletion lets a pending pod's sync finish, which is one part of `upstream_timing`."""
     cpu_period_us: int = CFS_PERIOD_US
     runtime_name: str = "containerd"
     max_dead_containers: int = 1

@@ -17,8 +17,9 @@ class FaultHooks:
         """Return whether a fault keeps this container from starting."""
         return False
 
-    async def before_create(self, pod_uid: str) -> None:
-        """Wait until the faults that concern a pod are in effect, so that a container can be created in it."""
+    async def before_create(self, pod_uid: str) -> bool:
+        """Wait until the faults that concern a pod are in effect, and return whether a container may be created."""
+        return True
 
     @contextlib.asynccontextmanager
     async def starting(self, pod_uid: str) -> AsyncIterator[None]:

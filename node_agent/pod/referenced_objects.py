@@ -1,6 +1,6 @@
 """Provides the ConfigMaps, Secrets, PVCs and service account tokens that this node's pods refer to.
 
-Each object has its own watch, because a node may read only the objects that its pods use. A change triggers a sync of
+Each object has its own watch, because a node may read only the objects that its pods use. A change is reported to
 those pods. Objects that no pod uses any more are dropped.
 
 As upstream (pkg/kubelet/util/manager/watch_based_manager.go), an immutable object is read only once. Even if it is
@@ -78,25 +78,24 @@ class ReferencedObjects:
         self,
         client: Client,
         informer_factory: Callable[[str, str, str], AnyInformer],
-        on_change: Callable[[str], None],
+        on_pvc_change: Callable[[str], None],
+        on_content_change: Callable[[str], None],
         labels: Callable[[], Mapping[str, str]],
         is_unfinished: Callable[[str], bool],
-        *,
-        syncs_on_change: bool = True,
     ) -> None:
         """Create the cache. `informer_factory` builds the informer for one object from its plural, namespace and
         name.
 
-        `on_change` is called with the UID of each pod that uses a changed object. `labels` returns the node's labels.
-        `is_unfinished` returns whether the pod with a UID may still run containers. Without `syncs_on_change`, only
-        PVCs are reported, and ConfigMaps and Secrets wait for the pod's next sync, as upstream.
+        `on_pvc_change` is called with the UID of each pod that uses a changed PVC, and `on_content_change` likewise
+        for a ConfigMap or Secret. `labels` returns the node's labels. `is_unfinished` returns whether the pod with a
+        UID may still run containers.
         """
-        self._syncs_on_change = syncs_on_change
         self._is_unfinished = is_unfinished
         self._labels = labels
         self._client = client
         self._follow = informer_factory
-        self._changed = on_change
+        self._on_pvc_change = on_pvc_change
+        self._on_content_change = on_content_change
         self._watched: dict[ObjectKey, _Watched] = {}
         self._held: dict[str, list[ObjectKey]] = {}
 
@@ -207,13 +206,13 @@ class ReferencedObjects:
         informer = self._follow(kind, namespace, name)
         task = background.spawn_essential(informer.run(), f"watch {kind} {namespace}/{name}")
         watched = self._watched[key] = _Watched(informer, task)
+        report = self._on_pvc_change if kind == PVC_RESOURCE else self._on_content_change
 
         def tell(_obj: JsonObject) -> None:
             for uid in list(watched.users):
-                self._changed(uid)
+                report(uid)
 
-        if self._syncs_on_change or kind == PVC_RESOURCE:
-            informer.add_handler(added=tell, updated=lambda _old, new: tell(new), deleted=tell)
+        informer.add_handler(added=tell, updated=lambda _old, new: tell(new), deleted=tell)
         return watched
 
     def _drop_unused_immutable(self, key: ObjectKey) -> None:

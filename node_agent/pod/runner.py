@@ -138,8 +138,7 @@ class PodRunner:
             and (_has_actions(again) or local.resizer.is_applied(local.reporter.pod, pod_state))
         ):
             return 0.0
-        period_s = context.settings.sync_period_s
-        resync_s = self._jittered_s(period_s) if period_s else IDLE_RESYNC_S
+        resync_s = max(IDLE_RESYNC_S, self.draw_sync_period_s())
         delays = [resync_s, context.volumes.next_refresh_s(pod), retry_s, resize_s]
         return min(delay for delay in delays if delay is not None)
 
@@ -153,6 +152,10 @@ class PodRunner:
         if self._context.settings.upstream_timing and retry_s is None and _has_actions(todo):
             await asyncio.sleep(-self._context.host.clock.monotonic() % RELIST_WITHOUT_EVENTS_S)
         return retry_s
+
+    def draw_sync_period_s(self) -> float:
+        """Return the time between two periodic syncs, which is `syncFrequency` with upstream's random addition."""
+        return self._jittered_s(self._context.settings.sync_period_s)
 
     def _jittered_s(self, delay_s: float) -> float:
         return delay_s * (1 + UPSTREAM_JITTER * self._context.host.rng.random())
@@ -244,9 +247,9 @@ class PodRunner:
             self._sandbox_at = self._context.host.clock.now()
             if todo.sandbox_attempt:
                 self._sandboxes.record_failure("", self._sandbox_at)
-            pod_state = await local.observer.refresh()
-            if not self._context.settings.upstream_timing:  # Upstream reports the IP only in its next sync.
-                local.status.update(pod_state)
+            before, pod_state = pod_state, await local.observer.refresh()
+            # As upstream, the status shows the pod's IP only after the image pulls and postStart hooks below.
+            local.status.update(before, new_sandbox=pod_state.ready_sandbox)
         sandbox = pod_state.ready_sandbox
         if sandbox is None:
             return RETRY_MIN_S

@@ -149,8 +149,8 @@ class ContainerStarter:
             await self._mount_images(pod, container, sandbox)
         except ImageError as error:
             raise StartError(error.reason, error.message, error.retry_s) from None
-        await self._context.faults.before_create(meta.uid(pod))
-        if self._context.faults.is_held(meta.uid(pod), container["name"]):
+        may_start = await self._context.faults.before_create(meta.uid(pod))
+        if not may_start or self._context.faults.is_held(meta.uid(pod), container["name"]):
             raise StartError(HELD_REASON, HELD_MESSAGE)
         attempt = self._attempt(pod, container, pod_state)
         try:

@@ -46,6 +46,8 @@ class PodTerminator:
     def __init__(self, local: LocalPod) -> None:
         self._local = local
         self._context = local.context
+        self.is_stopping = False
+        """Whether the containers are being stopped, so that their grace period is running."""
         self._cleared = False
         """Whether only dead containers and logs remain of a finished pod, so that later syncs have nothing to do."""
         self._runtime_changed = asyncio.Event()
@@ -60,9 +62,11 @@ class PodTerminator:
     async def stop_pod(self, pod_state: PodState, grace_s: int) -> None:
         """Stop the containers and sandboxes, reporting readiness meanwhile. Raises RuntimeFailure on failure."""
         reporting = background.spawn(self._report_readiness(pod_state), f"readiness {self._local.uid}")
+        self.is_stopping = True
         try:
             await self._local.stopper.stop_pod(self._local.pod, pod_state, grace_s)
         finally:
+            self.is_stopping = False
             await background.cancel_and_wait(reporting)
 
     async def _report_readiness(self, pod_state: PodState) -> None:

@@ -5,8 +5,9 @@ worker decides what a sync ("pass") does: admit a new pod, run it (`PodRunner`) 
 Those two know nothing of the worker, and share only `LocalPod` with it.
 
 Every sync reads the runtime's state again, so a new kubelet adopts the old one's containers and carries on. A sync is
-a separate task, because it may wait minutes for an image or a grace period. Deleting the pod or shortening its grace
-period interrupts it, and the next sync starts at once. Runtime calls in flight still complete (`runtime/shield.py`).
+a separate task, so that it can be interrupted. As upstream, deleting or evicting the pod interrupts only the wait for
+volumes: an image pull, a postStart hook and a grace period that has begun all run to their end. A node shutdown
+interrupts those too. Runtime calls in flight still complete (`runtime/shield.py`).
 
 Unlike in controllers, there is no shared queue with a fixed pool of workers, so a hung mount or call blocks only its
 own pod.
@@ -40,8 +41,6 @@ log = logs.get("node_agent.pod.worker")
 REPORT_AFTER_BACKOFF_S = 4 * RETRY_MIN_S
 """The retry delay at which a failure is reported (the third in a row), so that a runtime restart goes unreported."""
 EVICTION_GRACE_S = 1
-VOLUME_PATIENCE_S = 2.0
-"""How long the volumes of a deleted pod may take before `finish_pod_start` gives up on starting it."""
 DEADLINE_EXCEEDED_FAILURE = PodFailure(
     "DeadlineExceeded", "Pod was active on the node longer than the specified deadline"
 )
@@ -66,15 +65,11 @@ class Eviction:
 
 @dataclass
 class RunningSync:
-    """A pod worker's sync that is in progress, with what is needed to interrupt it if the pod's termination
-    changes.
-    """
+    """A pod worker's sync that is in progress, with what is needed to interrupt it."""
 
     task: asyncio.Task[float]
-    termination: Termination | None
-    """The termination that the sync started with. The sync is outdated once the current one differs."""
-    stopped: bool = False
-    """Whether all containers have stopped, after which a change of grace period no longer matters."""
+    is_stopping: bool
+    """Whether the pod was already being stopped when the sync started."""
     interrupted: bool = False
     """Distinguishes an interrupted sync from the cancellation of the worker itself."""
 
@@ -107,7 +102,7 @@ class PodWorker:
         self.has_object = has_object
         """Whether the pod still exists in the API. The scheduler counts only such pods."""
         self._eviction: Eviction | None = None
-        """Never cleared. The first eviction sets the reason, and a later one can only shorten the grace period."""
+        """Never cleared. The first eviction sets the reason, and a later one only the grace period of a retry."""
         self._node_stop: shutdown.ShutdownTermination | None = None
         """Never cleared, because the node comes back with a new kubelet."""
         self._stopped = asyncio.Event()
@@ -115,6 +110,9 @@ class PodWorker:
         self._wake = asyncio.Event()
         """Triggers a sync. It is cleared before each one, so that an event during a sync causes another."""
         self._running_sync: RunningSync | None = None
+        self._sync_began_s = context.host.clock.monotonic()
+        self._periodic_sync: asyncio.TimerHandle | None = None
+        """Scheduled only while mounted files are outdated, which spares idle pods a sync in every period."""
         self._steady = False
         """Whether the last sync completed, so that the state it observed can be relied on."""
         self._retry_s = RETRY_MIN_S
@@ -177,8 +175,6 @@ class PodWorker:
         elif before.grace_s <= grace_s:
             return
         self._eviction = Eviction(before.failure if before else failure, grace_s)
-        if self._running_sync is not None and self._running_sync.termination is None:
-            self._interrupt(self._running_sync)
         self._changed()
 
     async def stop_for_node_shutdown(self, grace_s: int, *, mark_failed: bool) -> None:
@@ -220,6 +216,21 @@ class PodWorker:
         self._wake.set()
         self._terminator.wake()
 
+    def on_content_changed(self) -> None:
+        """Have the next periodic sync take in a changed ConfigMap, Secret, trust bundle or certificate.
+
+        A pod that may be waiting for it to start a container is synced at once, unless upstream's timing applies.
+        """
+        is_waiting = not self.observer.last_state.running_containers() or any(
+            state.reason == "CreateContainerConfigError" for state in self._local.status.waiting.values()
+        )
+        if is_waiting and not self._context.settings.upstream_timing:
+            self.wake()
+        elif self._periodic_sync is None:
+            period_s = self._runner.draw_sync_period_s()
+            idle_s = self._context.host.clock.monotonic() - self._sync_began_s
+            self._periodic_sync = asyncio.get_running_loop().call_later(period_s - idle_s % period_s, self._wake.set)
+
     def on_probe_result(self) -> None:
         """Trigger a sync of the pod because a probe result changed. If a sync is already running, report the pod's
         readiness at once.
@@ -235,29 +246,14 @@ class PodWorker:
         self._wake.set()
 
     def _changed(self) -> None:
-        under_way = self._running_sync
-        if under_way is not None and not under_way.stopped and under_way.termination != self._termination():
-            if self._finishes_start(under_way):
-                asyncio.get_running_loop().call_later(VOLUME_PATIENCE_S, self._interrupt_unless_acting, under_way)
-            else:
-                self._interrupt(under_way)
+        """Trigger a sync. If the pod must stop, first interrupt a sync that has not begun to act.
+
+        Such a sync may wait for volumes that never come. Upstream's `SyncPod` ignores cancellation after that wait.
+        """
+        sync, is_acting = self._running_sync, self._runner.is_acting or self._terminator.is_stopping
+        if sync is not None and self.is_stopping and not sync.is_stopping and not is_acting:
+            sync.interrupt()
         self._wake.set()
-
-    def _finishes_start(self, sync: RunningSync) -> bool:
-        """Return whether a sync goes on starting the pod although it has been deleted."""
-        is_pending = meta.status(self.reporter.pod_with_status).get("phase", "Pending") == "Pending"
-        return self._context.settings.finish_pod_start and sync.termination is None and is_pending
-
-    def _interrupt_unless_acting(self, sync: RunningSync) -> None:
-        """Interrupt a sync that still waits for volumes, which may never come. Upstream ends that wait too."""
-        if sync is self._running_sync and not self._runner.is_acting:
-            sync.interrupt()
-
-    def _interrupt(self, sync: RunningSync) -> None:
-        """Interrupt an outdated sync, unless upstream's timing applies and upstream would let it finish."""
-        is_past_volumes = self._runner.is_acting or sync.termination is not None
-        if not (self._context.settings.upstream_timing and is_past_volumes):
-            sync.interrupt()
 
     def _termination(self) -> Termination | None:
         """Return the grace period for stopping the pod if it is being deleted or is gone from the API server, and
@@ -304,7 +300,11 @@ class PodWorker:
         termination = self._termination()
         sync = self._sync if self._context.tracer is None else self._traced_sync
         task = asyncio.get_running_loop().create_task(sync(termination), name=f"pod {self.uid}")
-        under_way = self._running_sync = RunningSync(task, termination)
+        under_way = self._running_sync = RunningSync(task, self.is_stopping)
+        self._sync_began_s = self._context.host.clock.monotonic()
+        if self._periodic_sync is not None:
+            self._periodic_sync.cancel()
+            self._periodic_sync = None
         operation = "kill" if termination else "create" if self._local.stage is PodStage.NEW else "sync"
         self._steady = False
         try:
@@ -428,7 +428,5 @@ class PodWorker:
         if self._eviction is not None and not self._local.is_terminal:
             self._local.status.failure = self._eviction.failure
         await self._terminator.stop_pod(pod_state, grace_s)
-        if self._running_sync is not None:
-            self._running_sync.stopped = True
         await self._terminator.remove()
         self._local.stage = PodStage.ENDED

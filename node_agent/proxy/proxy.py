@@ -88,7 +88,7 @@ class Config:
     nodeport_addresses: tuple[str, ...] = option(
         (), help="CIDRs of the addresses that serve node ports, or `primary` for --node-ip; empty: all"
     )
-    min_sync_period_s: float = option(0.1, help="minimum seconds between syncs")
+    min_sync_period_s: float = option(1.0, help="minimum seconds between syncs")
     sync_period_s: float = option(30.0, help="seconds between periodic checks of the rules")
     full_sync_period_s: float = option(3600.0, help="seconds between full rewrites of the rules in a small cluster")
     foreign_cidrs: tuple[str, ...] = option((), help="CIDRs whose load balancer addresses belong to another cluster")

@@ -15,6 +15,7 @@ from argosy.control_plane.autoscaler.config import Config as Autoscaler
 from argosy.control_plane.controllers.config import Config as Controllers
 from argosy.control_plane.scheduler.config import Config as Scheduler
 from argosy.node_agent.config import Config as NodeAgent
+from argosy.node_agent.proxy.proxy import Config as Proxy
 
 LEADER = {"lease_duration": 15, "renew_deadline": 10, "retry_period": 2}
 PERIODS = {
@@ -89,6 +90,7 @@ PERIODS = {
         "image_gc_period_s": 300,
         "minimum_image_ttl_s": 120,
     },
+    Proxy: {"min_sync_period_s": 1, "sync_period_s": 30},
     ApiServer: {
         "default_not_ready_toleration_seconds": 300,
         "default_unreachable_toleration_seconds": 300,

@@ -26,7 +26,7 @@ UpstreamTimingOption = Annotated[
     bool,
     typer.Option(
         "--upstream-timing",
-        help="Also wait where Argosy is otherwise quicker than Kubernetes, as before mounted ConfigMaps change.",
+        help="Use Kubernetes' full periods where Argosy's are shorter, as before mounted ConfigMaps change.",
     ),
 ]
 FlagOption = Annotated[

@@ -198,7 +198,9 @@ def _build_config(port: int, nodes: int, disabled_controllers: Sequence[str] = (
     flags = {
         "controllers": [
             "--no-leader-elect",
-            "--namespace-deletion-delay=0",  # A run would take the silence for a steady state.
+            # A run would take the silence during these waits for a steady state.
+            "--namespace-deletion-delay=0",
+            "--discovery-period=0.1",
             *[f"--controllers={controllers}"] * bool(disabled_controllers),
         ],
         "apiserver": ["--secret-history="],  # The values then go to the redactor of the run's own process.

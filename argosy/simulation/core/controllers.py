@@ -6,6 +6,7 @@ from argosy.control_plane.controllers.base import Controller
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.control_plane.controllers.manager import select_controllers
+from argosy.control_plane.controllers.namespace.resource_quota import ResourceQuotaController
 from argosy.control_plane.controllers.node.lifecycle import NodeLifecycleController
 from argosy.control_plane.controllers.pod_fault.controller import PodFaultController
 from argosy.objects.types import JsonObject
@@ -14,7 +15,11 @@ from argosy.simulation.core.settings import Shortcut
 
 
 class _GarbageCollectorWithoutResync(GarbageCollector):
-    discovery_interval_s = None
+    idle_discovery_s = None
+
+
+class _QuotaControllerWithoutResync(ResourceQuotaController):
+    idle_discovery_s = None
 
 
 def select_simulated_controllers(config: Config, shortcuts: Shortcut, pool: NodePool) -> list[type[Controller]]:
@@ -33,6 +38,7 @@ def select_simulated_controllers(config: Config, shortcuts: Shortcut, pool: Node
         replacements[NodeLifecycleController] = NodeLifecycleControllerWithoutLeases
     if Shortcut.RESYNCS in shortcuts:
         replacements[GarbageCollector] = _GarbageCollectorWithoutResync
+        replacements[ResourceQuotaController] = _QuotaControllerWithoutResync
     # The API server does not serve PodFaults, so their controller would only keep asking for them.
     names = (*config.controllers, f"-{PodFaultController.name}")
     return [replacements.get(kind, kind) for kind in select_controllers(names)]

@@ -78,7 +78,8 @@ class SimulatedPod:
         self._process = ProcessState.STOPPED
         self._probes: StalledProbes | None = None
         self._tasks: list[asyncio.Task[None]] = []
-        self._stop_began_s = self._kill_at_s = math.inf
+        self._stop_grace_s: float | None = None
+        """The grace period of the first request to stop, or None if there has been none."""
 
     def start(self) -> None:
         """Start running the pod's containers in the background."""
@@ -87,14 +88,16 @@ class SimulatedPod:
             self._spawn(self._fail_after(deadline_s))
 
     def terminate(self, grace_s: float) -> None:
-        """Stop the containers within `grace_s`. A later call can only shorten the time that is left."""
-        kill_at_s = self._clock.monotonic() + grace_s
-        if self.is_terminal or kill_at_s >= self._kill_at_s:
+        """Stop the containers within `grace_s`.
+
+        As with the real kubelet, a later call changes nothing, and a pod that is being set up starts first.
+        """
+        if self.is_terminal or self._stop_grace_s is not None:
             return
-        stopping_s = 0.0 if self._kill_at_s == math.inf else self._clock.monotonic() - self._stop_began_s
-        self._kill_at_s, self._stop_began_s = kill_at_s, self._clock.monotonic() - stopping_s
-        self._cancel_tasks()
-        self._spawn(self._stop(grace_s, stopping_s))
+        self._stop_grace_s = grace_s
+        if self._has_sandbox or not self._tasks:
+            self._cancel_tasks()
+            self._spawn(self._stop(grace_s))
 
     def kill(self) -> None:
         """End the pod at once and without a status change, as when its node loses power."""
@@ -152,6 +155,13 @@ class SimulatedPod:
         self._environment.status_changed()
         await asyncio.sleep(self._behavior.setup_s)
         self._has_sandbox = True
+        if self._stop_grace_s is not None:
+            # The sync that pulled the images still starts its containers, which then get their signal.
+            inits = meta.spec(self.pod).get("initContainers")
+            for container in inits[:1] if inits else meta.spec(self.pod)["containers"]:
+                self._begin_run(container)
+            await self._stop(self._stop_grace_s)
+            return
         spec = meta.spec(self.pod)
         for container in spec.get("initContainers") or ():
             if is_sidecar(container):
@@ -266,11 +276,11 @@ class SimulatedPod:
         is_interrupted = self._behavior.run_time_s is not None and not is_sidecar(container)
         return _Exit(needed_s, 143 if is_interrupted else 0)
 
-    async def _stop(self, grace_s: float, elapsed_s: float) -> None:
-        """Stop the running containers, which were asked to stop `elapsed_s` ago and have `grace_s` left."""
-        spec = meta.spec(self.pod)
+    async def _stop(self, grace_s: float) -> None:
+        """Stop the running containers within `grace_s`."""
+        spec, elapsed_s = meta.spec(self.pod), 0.0
         exits = [
-            (self._stop_exit(container, elapsed_s + grace_s), container["name"])
+            (self._stop_exit(container, grace_s), container["name"])
             for container in (*spec["containers"], *(spec.get("initContainers") or ()))
             if (runs := self._runs.get(container["name"])) and runs[0].state is ContainerState.RUNNING
         ]

@@ -19,12 +19,10 @@ from typing import ClassVar, Final
 from argosy import logs
 from argosy.client import Resource
 from argosy.control_plane.controllers.base import Context, Controller, Loop
-from argosy.control_plane.controllers.common.api_changes import (
-    DISCOVERY_INTERVAL_S,
+from argosy.control_plane.controllers.common.discovery_schedule import (
     DISCOVERY_RETRY_S,
-    ApiChanges,
-    ChangedGroups,
-    discover_changes,
+    IDLE_DISCOVERY_S,
+    DiscoverySchedule,
 )
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.garbage_collection.graph import (
@@ -37,7 +35,7 @@ from argosy.control_plane.controllers.garbage_collection.graph import (
     blocks_owner_deletion,
     refers_to,
 )
-from argosy.discovery import ApiResource, Discovery, index_by_kind, keep_preferred_versions
+from argosy.discovery import ApiResource, Discovery, discover_all_versions, index_by_kind, keep_preferred_versions
 from argosy.informer import Handler, Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -80,7 +78,7 @@ class GarbageCollector(Controller):
     """The resources watched from the start: none, because `_discover` adds a metadata informer for each resource."""
     writes = ()
     """The resources declared as written: none, because the collector discovers them at run time."""
-    discovery_interval_s: ClassVar[float | None] = DISCOVERY_INTERVAL_S
+    idle_discovery_s: ClassVar[float | None] = IDLE_DISCOVERY_S
     """How often discovery is repeated although no CRD or APIService has changed. None means never."""
 
     def __init__(self, context: Context) -> None:
@@ -95,9 +93,7 @@ class GarbageCollector(Controller):
         self._informer_factory = context.informers
         self._groups: dict[str, _DiscoveredGroup] = {}
         self._handlers: dict[ApiResource, Handler] = {}
-        self._changes = ApiChanges(context, self.discovery_interval_s)
-        self._discovery_incomplete = False
-        """Whether discovery failed for some API group."""
+        self._schedule = DiscoverySchedule(context, self.idle_discovery_s)
 
     @property
     def workers(self) -> int:
@@ -112,7 +108,7 @@ class GarbageCollector(Controller):
             async with asyncio.timeout(CACHE_SYNC_TIMEOUT_S):
                 for source in [each for group in self._groups.values() for each in group.sources.values()]:
                     await source.wait_synced()
-        self._changes.watch()
+        self._schedule.watch()
         await super().run()
 
     def loops(self) -> tuple[Loop, ...]:
@@ -122,20 +118,20 @@ class GarbageCollector(Controller):
     async def _discovery_loop(self) -> None:
         """Repeat API discovery, so that the garbage collector watches every resource that is served."""
         while True:
-            groups = await self._changes.wait(is_incomplete=self._discovery_incomplete)
-            await self._discover(groups)
+            await self._schedule.wait()
+            await self._discover()
 
-    async def _discover(self, groups: ChangedGroups = None) -> bool:
-        """Start informers for the groups' new resources and stop those of removed ones. Return False on failure."""
+    async def _discover(self) -> bool:
+        """Start informers for new resources and stop those of removed ones. Return False on failure."""
         try:
-            found, groups = await discover_changes(self._client, groups)
+            found = await discover_all_versions(self._client)
         except ApiError as error:
             log.warning("API discovery failed", error=error.message)
-            self._discovery_incomplete = True
+            self._schedule.request()
             return False
-        if groups is None:
-            self._discovery_incomplete = bool(found.stale)
-        by_group: dict[str, list[ApiResource]] = {name: [] for name in (self._groups if groups is None else groups)}
+        if found.stale:
+            self._schedule.request()
+        by_group: dict[str, list[ApiResource]] = {name: [] for name in self._groups}
         for each in found.resources:
             by_group.setdefault(each.group, []).append(each)
         for name, resources in by_group.items():
@@ -262,6 +258,8 @@ class GarbageCollector(Controller):
         identity = node.identity
         kind = self._kind(identity.api_version, identity.kind)
         if kind is None:
+            # Its dependents are retried as soon as a discovery finds the kind.
+            self._add([DELETE_KEY_PREFIX + uid for uid in node.dependents if uid not in self._unresolved])
             return UNKNOWN_KIND_RETRY_S
         if kind.namespaced and not identity.namespace:
             return None  # A cluster-scoped object has named a namespaced owner.
@@ -311,7 +309,7 @@ class GarbageCollector(Controller):
             if uid not in self._unresolved:
                 name = f"{node.identity.namespace}/{node.identity.name}".lstrip("/")
                 log.info("owner kind is not served by the API server", resource=plural, name=name)
-                self._changes.add(None)
+                self._schedule.request()
             self._unresolved[uid] = {str(each.get("apiVersion", "")).rpartition("/")[0] for each in unserved}
 
     async def _owner_state(self, node: GraphNode, reference: JsonObject) -> str:

@@ -3,19 +3,25 @@
 Upstream: `pkg/controller/resourcequota`. Admission in the API server charges a quota before the object exists. Usage
 is therefore lowered only after a short time without charges; otherwise the charge for an in-flight request would be
 lost.
+
+A quota has no usage for a resource that discovery has not found yet, so admission rejects its objects until then.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
-from typing import Final
+from collections.abc import Collection, Iterable
+from typing import ClassVar, Final
 
 from argosy import logs
 from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.controllers.base import Context, Controller, Loop
-from argosy.control_plane.controllers.common.api_changes import ApiChanges, ChangedGroups, discover_changes
-from argosy.discovery import NEWCOMERS, ApiResource, keep_preferred_versions
+from argosy.control_plane.controllers.common.discovery_schedule import (
+    DISCOVERY_RETRY_S,
+    IDLE_DISCOVERY_S,
+    DiscoverySchedule,
+)
+from argosy.discovery import ApiResource, discover
 from argosy.informer import Handler, Informer
 from argosy.lookup.resource_names import (
     DEVICE_CLASSES,
@@ -42,7 +48,6 @@ FULL_OBJECT_RESOURCES: Final = {
     quota.RESOURCE_CLAIMS_RESOURCE: RESOURCE_CLAIMS,
 }
 """The resources whose usage depends on the full object. All others are only counted, so metadata is enough."""
-COUNTED_GROUP_INDEX: Final = "counted-group"
 log = logs.get("controllers.namespace.resource_quota")
 
 
@@ -53,21 +58,22 @@ class ResourceQuotaController(Controller):
     watches = (RESOURCE_QUOTAS, DEVICE_CLASSES, *FULL_OBJECT_RESOURCES.values())
     """The resources always watched. A metadata informer is added for any other resource that a quota names."""
     writes = (RESOURCE_QUOTAS,)
+    idle_discovery_s: ClassVar[float | None] = IDLE_DISCOVERY_S
+    """How often discovery is repeated although no CRD or APIService has changed. None means never."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._informer_factory = context.informers
-        self._resources: dict[str, dict[str, ApiResource]] = {}
-        """The resources that can be counted, by group and then by plural name."""
+        self._resources: dict[tuple[str, str], ApiResource] = {}
+        """The resources that can be counted, by group and plural name."""
         self._counted: dict[tuple[str, str], Informer] = {}
         self._handlers: dict[Informer, Handler] = {}
         self._charged_at: dict[str, float] = {}
         self._waits_since: dict[str, float] = {}
-        self._changes = ApiChanges(context)
+        self._schedule = DiscoverySchedule(context, self.idle_discovery_s)
         quotas = self.informer(RESOURCE_QUOTAS)
-        quotas.add_index(COUNTED_GROUP_INDEX, _counted_groups)
         quotas.add_handler(added=self.enqueue, updated=self._quota_changed, deleted=self._quota_gone)
-        self._changes.watch()
+        self._schedule.watch()
         for resource in (PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS):
             self.informer(resource).add_handler(updated=self._changed, deleted=self._enqueue_namespace_quotas)
         claims, classes = self.informer(RESOURCE_CLAIMS), self.informer(DEVICE_CLASSES)
@@ -82,6 +88,12 @@ class ResourceQuotaController(Controller):
         """The number of ResourceQuotas that are reconciled concurrently."""
         return self.config.concurrent_resource_quota_syncs
 
+    async def run(self) -> None:
+        """Discover the resources that can be counted, and then run."""
+        while not await self._discover():  # noqa: ASYNC110  # there is no event to wait for
+            await asyncio.sleep(DISCOVERY_RETRY_S)
+        await super().run()
+
     def loops(self) -> tuple[Loop, ...]:
         """Return the background tasks, which periodically recount quotas and discover the API resources to count."""
         return (self._resync, self._discovery_loop)
@@ -94,59 +106,39 @@ class ResourceQuotaController(Controller):
 
     async def _discovery_loop(self) -> None:
         """Repeat discovery, because resources come and go and a quota may name one before it exists."""
-        is_incomplete = False
         while True:
-            groups = await self._changes.wait(is_incomplete=is_incomplete)
-            if self._resources or self._quotas_counting(groups):
-                await self._discover(groups)
-            is_incomplete = self._has_unserved_crd(None if is_incomplete else groups)
+            await self._schedule.wait()
+            await self._discover()
 
-    def _quotas_counting(self, groups: ChangedGroups) -> list[JsonObject]:
-        """Return the ResourceQuotas that limit the number of objects of a resource in one of the API groups."""
-        quotas = self.informer(RESOURCE_QUOTAS)
-        if groups is None:
-            return [obj for obj in quotas.list() if _object_counts(meta.spec(obj).get("hard") or ())]
-        return [obj for group in groups for obj in quotas.by_index(COUNTED_GROUP_INDEX, group)]
-
-    def _has_unserved_crd(self, groups: ChangedGroups) -> bool:
-        """Return whether a ResourceQuota counts a resource in the groups whose CRD exists but was not discovered."""
-        definitions = self._informer_factory.metadata_informer(*NEWCOMERS[0])
-        return any(
-            self._resource(group, plural) is None and definitions.get(f"{plural}.{group}") is not None
-            for obj in self._quotas_counting(groups)
-            for group, plural in _object_counts(meta.spec(obj).get("hard") or ())
-        )
-
-    def _resource(self, group: str, plural: str) -> ApiResource | None:
-        return self._resources.get(group, {}).get(plural)
-
-    async def _discover(self, groups: ChangedGroups = None) -> None:
-        """Update the groups' resources, and enqueue the ResourceQuotas that count those of a changed group."""
+    async def _discover(self) -> bool:
+        """Update the resources, and enqueue the ResourceQuotas that count a changed one. Return False on failure."""
         try:
-            found, groups = await discover_changes(self._client, groups)
+            found = await discover(self._client)
         except ApiError as error:
             log.warning("API discovery failed", error=error.message)
-            return
-        served: dict[str, dict[str, ApiResource]] = {
-            name: {} for name in (self._resources if groups is None else groups)
+            self._schedule.request()
+            return False
+        if found.stale:
+            self._schedule.request()
+        before = self._resources
+        self._resources = after = {
+            (each.group, each.plural): each
+            for each in found.resources
+            if each.namespaced and {"list", "watch"} <= each.verbs
         }
-        for each in keep_preferred_versions(found).resources:
-            if each.namespaced and {"list", "watch"} <= each.verbs:
-                served.setdefault(each.group, {})[each.plural] = each
-        stale: list[Informer] = []
-        for group, after in served.items():
-            before = self._resources.pop(group, {})
-            if after:
-                self._resources[group] = after
-            # A recreated CRD may serve another version, which needs another informer.
-            gone = [(group, plural) for plural in before if before[plural] != after.get(plural)]
-            stale += [self._counted.pop(key) for key in gone if key in self._counted]
-            for obj in self._quotas_counting([group]) if after != before else ():
-                self.enqueue(obj)
+        changed = {key for key in (*before, *after) if before.get(key) != after.get(key)}
+        # Upstream leaves these quotas to its next full recount, which can be five minutes away.
+        if changed and not self.config.upstream_timing:
+            for obj in self.informer(RESOURCE_QUOTAS).list():
+                if not changed.isdisjoint(_object_counts(meta.spec(obj).get("hard") or ()).values()):
+                    self.enqueue(obj)
+        # A recreated CRD may serve another version, which needs another informer.
+        stale = [self._counted.pop(key) for key in list(self._counted) if key in changed]
         for informer in stale:
             informer.remove_handler(self._handlers.pop(informer))
         for informer in stale:
             await self._informer_factory.release(informer)
+        return True
 
     def _quota_changed(self, old: JsonObject, new: JsonObject) -> None:
         key = meta.key(new)
@@ -223,32 +215,20 @@ class ResourceQuotaController(Controller):
         charged = self._charged_at.get(key, float("-inf"))
         return min(charged + USAGE_DECREASE_DELAY_S, since + MAX_DECREASE_DELAY_S) - now
 
-    async def _count(self, obj: JsonObject, hard: Iterable[str]) -> dict[str, str]:
-        names = list(hard)
+    async def _count(self, obj: JsonObject, hard: Collection[str]) -> dict[str, str]:
+        served = {*FULL_OBJECT_RESOURCES, *self._resources}
+        unknown = [name for name, key in _object_counts(hard).items() if key not in served]
+        names = [name for name in hard if name not in unknown]
         usages: list[Usage] = []
-        for group, plural in await self._resources_of(names):
+        for group, plural in _resources_of(names):
             usages += [
                 quota.object_usage(group, plural, each, self.host.clock.now(), self._lookups)
                 for each in await self._objects(group, plural, meta.namespace(obj))
                 if quota.matches_scopes(obj, group, plural, each)
             ]
-        return quota.sum_usage(usages, names)
-
-    async def _resources_of(self, names: list[str]) -> list[tuple[str, str]]:
-        """Return the (group, plural) of each API resource that must be listed to compute the usage of the quota keys
-        `names`.
-
-        Resources that the API server does not serve are left out, because their usage is zero.
-        """
-        found = [key for key in FULL_OBJECT_RESOURCES if any(quota.counts_toward_quota(name, *key) for name in names)]
-        for key in _object_counts(names):
-            if key in FULL_OBJECT_RESOURCES or key in found:
-                continue
-            if self._resource(*key) is None:
-                await self._discover()
-            if self._resource(*key) is not None:
-                found.append(key)
-        return found
+        # As upstream, a usage that cannot be computed keeps its last value, or stays absent.
+        last = meta.status(obj).get("used") or {}
+        return {name: last[name] for name in unknown if name in last} | quota.sum_usage(usages, names)
 
     async def _objects(self, group: str, plural: str, namespace: str) -> Iterable[JsonObject]:
         whole = FULL_OBJECT_RESOURCES.get((group, plural))
@@ -256,7 +236,7 @@ class ResourceQuotaController(Controller):
             return self.informer(whole).list(namespace)
         informer = self._counted.get((group, plural))
         if informer is None:
-            version = self._resources[group][plural].version
+            version = self._resources[group, plural].version
             informer = self._informer_factory.metadata_informer(group, version, plural)
             self._handlers[informer] = informer.add_handler(deleted=self._enqueue_namespace_quotas)
             self._counted[group, plural] = informer
@@ -265,15 +245,17 @@ class ResourceQuotaController(Controller):
         return informer.list(namespace)
 
 
-def _object_counts(names: Iterable[str]) -> list[tuple[str, str]]:
-    """Return the (group, plural) of each quota key that limits a number of objects, such as `count/jobs.batch`."""
+def _resources_of(names: Collection[str]) -> list[tuple[str, str]]:
+    """Return the (group, plural) of each API resource that must be listed to count these quota keys."""
+    whole = [key for key in FULL_OBJECT_RESOURCES if any(quota.counts_toward_quota(name, *key) for name in names)]
+    return list(dict.fromkeys([*whole, *_object_counts(names).values()]))
+
+
+def _object_counts(names: Iterable[str]) -> dict[str, tuple[str, str]]:
+    """Return the (group, plural) for each quota key that limits a number of objects, such as `count/jobs.batch`."""
     counts = (name for name in names if name.startswith("count/") or name in quota.OBJECT_COUNT_RESOURCES)
-    parts = (name.removeprefix("count/").partition(".") for name in counts)
-    return [(group, plural) for plural, _, group in parts]
-
-
-def _counted_groups(obj: JsonObject) -> list[str]:
-    return sorted({group for group, _ in _object_counts(meta.spec(obj).get("hard") or ())})
+    parts = {name: name.removeprefix("count/").partition(".") for name in counts}
+    return {name: (group, plural) for name, (plural, _, group) in parts.items()}
 
 
 def _resized(old: JsonObject, new: JsonObject) -> bool:

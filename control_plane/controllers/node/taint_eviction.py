@@ -1,20 +1,16 @@
 """Evicts pods from nodes that have NoExecute taints, once their tolerations expire.
 
-Queue keys are pods. tolerationSeconds counts from the taint's timeAdded, so a leader change does not restart it. For
-a taint without timeAdded (kubectl sets none), it counts from when the taint was first seen. Upstream
-always counts from then, and so does `--upstream-timing`. A scheduled eviction is never postponed. Upstream:
-`pkg/controller/tainteviction/taint_eviction.go`.
+Queue keys are pods. As upstream (`processPodOnNode` in `pkg/controller/tainteviction/taint_eviction.go`),
+tolerationSeconds counts from when this controller sees the pod on a tainted node, and not from the taint's timeAdded.
+A restart or a change of leader therefore starts the count again.
 """
 
 from __future__ import annotations
-
-import math
 
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
 from argosy.lookup.resource_names import NODES, PODS
 from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 from argosy.scheduling import taints
 
@@ -32,10 +28,8 @@ class TaintEvictionController(Controller):
         self._pods = self.informer(PODS)
         self._pods.add_index(NODE_INDEX, by_node)
         self._waiting: dict[str, float] = {}
-        """When each pod that is scheduled for eviction is due, in Unix seconds, by key."""
-        self._first_seen: dict[str, dict[tuple[str, str], str]] = {}
-        """When each taint without timeAdded was first seen, by node and then by (key, value)."""
-        self._nodes.add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_deleted)
+        """When each pod that is scheduled for eviction is due, in monotonic seconds, by key."""
+        self._nodes.add_handler(added=self._node_added, updated=self._node_updated)
         self._pods.add_handler(added=self._pod_added, updated=self._pod_updated, deleted=self._pod_deleted)
 
     @property
@@ -44,30 +38,10 @@ class TaintEvictionController(Controller):
         return 8
 
     def _node_added(self, node: JsonObject) -> None:
-        self._record_taint_times(node)
         if no_execute_taints(node):
             self._enqueue_pods(node)
 
-    def _node_deleted(self, node: JsonObject) -> None:
-        self._first_seen.pop(meta.name(node), None)
-
-    def _record_taint_times(self, node: JsonObject) -> None:
-        before = self._first_seen.pop(meta.name(node), {})
-        now = rfc3339(self.host.clock.now())
-        timeless = [_identity(taint) for taint in no_execute_taints(node) if not taint.get("timeAdded")]
-        if timeless:
-            self._first_seen[meta.name(node)] = {identity: before.get(identity, now) for identity in timeless}
-
-    def _timed_taints(self, node: JsonObject) -> list[JsonObject]:
-        """Return the node's NoExecute taints, with the first-seen time filled in where timeAdded is missing."""
-        if self.config.upstream_timing:
-            now = rfc3339(math.ceil(self.host.clock.now()))
-            return [{**taint, "timeAdded": now} for taint in no_execute_taints(node)]
-        seen = self._first_seen.get(meta.name(node), {})
-        return [{"timeAdded": seen.get(_identity(taint)), **taint} for taint in no_execute_taints(node)]
-
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
-        self._record_taint_times(new)
         if no_execute_taints(old) != no_execute_taints(new):
             self._enqueue_pods(new)
 
@@ -104,53 +78,38 @@ class TaintEvictionController(Controller):
         if pod is None or node is None or meta.is_deleting(pod) or pod_status.is_terminal(pod):
             self._waiting.pop(key, None)
             return None
-        at = eviction_time(pod, self._timed_taints(node))
-        if at is None:
+        tolerated_s = compute_tolerated_s(pod, no_execute_taints(node))
+        if tolerated_s is None:
             if key in self._waiting:
                 del self._waiting[key]
                 self.events.event(pod, "Normal", "TaintManagerEviction", f"Cancelling deletion of Pod {key}")
             return None
-        # Otherwise a node that alternates between not-ready and unreachable would keep its pods forever.
-        at = min(at, self._waiting.get(key, at))
-        left_s = at - self.host.clock.now()
-        if left_s > 0:
-            self._waiting[key] = at
+        # A scheduled eviction stays, or a node that alternates between not-ready and unreachable would keep its pods.
+        now_s = self.host.clock.monotonic()
+        left_s = self._waiting.setdefault(key, now_s + tolerated_s) - now_s
+        if tolerated_s and left_s > 0:
             return left_s
-        self._waiting.pop(key, None)
         self.events.event(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {key}")
         message = "Taint manager: deleting due to NoExecute taint"
         await pod_status.delete_as_disrupted(
             self.writer(PODS), pod, self.host.clock.now(), "DeletionByTaintManager", message
         )
+        self._waiting.pop(key, None)  # Only now, so that a failed deletion does not start the count again.
         return None
-
-
-def _identity(taint: JsonObject) -> tuple[str, str]:
-    return str(taint.get("key", "")), str(taint.get("value") or "")
 
 
 def no_execute_taints(node: JsonObject) -> list[JsonObject]:
     return [each for each in meta.spec(node).get("taints") or () if each.get("effect") == taints.NO_EXECUTE]
 
 
-def eviction_time(pod: JsonObject, node_taints: list[JsonObject]) -> float | None:
-    """Return when to evict the pod, in Unix seconds: 0 for immediately, None for never."""
+def compute_tolerated_s(pod: JsonObject, node_taints: list[JsonObject]) -> int | None:
+    """Return for how many seconds the pod tolerates all of the taints, or None if it does so forever."""
     tolerations = meta.spec(pod).get("tolerations") or []
-    times: list[float] = []
+    limits_s: list[int] = []
     for taint in node_taints:
         toleration = next((each for each in tolerations if taints.tolerates(each, taint)), None)
         if toleration is None:
-            return 0.0
-        seconds = toleration.get("tolerationSeconds")
-        if seconds is not None:
-            times.append(_toleration_start(pod, taint) + max(0, int(seconds)))
-    return min(times) if times else None
-
-
-def _toleration_start(pod: JsonObject, taint: JsonObject) -> float:
-    """Return the later of the time the taint was added and the time the pod started on the node."""
-    stamps = [
-        taint.get("timeAdded"),
-        meta.status(pod).get("startTime") or meta.metadata(pod).get("creationTimestamp"),
-    ]
-    return max((parse_rfc3339(stamp) for stamp in stamps if stamp), default=0.0)
+            return 0
+        if (seconds := toleration.get("tolerationSeconds")) is not None:
+            limits_s.append(max(0, int(seconds)))
+    return min(limits_s, default=None)

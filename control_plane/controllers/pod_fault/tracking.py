@@ -13,6 +13,7 @@ from argosy.control_plane.controllers.pod_fault.status import entry_of, reports_
 from argosy.objects import meta
 from argosy.objects.chaos.pod_faults import APPLIED, MAX_PODS, PEER
 from argosy.objects.chaos.pod_selection import peer_selectors, target_selector
+from argosy.objects.sandbox_addresses import read_addresses
 from argosy.objects.types import JsonObject
 
 
@@ -29,7 +30,7 @@ def track_pods(selection: Selection, fault: JsonObject, targets: Sequence[JsonOb
     peers = {uid: entry for uid, entry in old_peers.items() if runs_on(entry)}
     for selector in peer_selectors(fault):
         for pod in selection.choose(selector, meta.uid(fault), old_peers):
-            ips = [item["ip"] for item in meta.status(pod).get("podIPs") or ()]
+            ips = read_addresses(pod)
             peers[meta.uid(pod)] = {**entry_of(pod), "state": PEER, **({"addresses": ips} if ips else {})}
     addresses = selection.other_addresses(meta.spec(fault).get("network") or {}, with_pods="selected" not in old)
     addresses.update(address for entry in peers.values() for address in entry.get("addresses") or ())

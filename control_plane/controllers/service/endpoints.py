@@ -56,11 +56,8 @@ class EndpointsController(Controller):
             updated=lambda _old, new: self._service_changed(new),
             deleted=self._service_gone,
         )
-        if self.config.upstream_timing:
-            # Upstream leaves an edit in place until the Service or one of its pods changes.
-            self._endpoints.add_handler(added=self.enqueue, deleted=self.enqueue)
-        else:
-            self.enqueue_changes(self._endpoints)
+        # As upstream, an edit stays in place until the Service or one of its pods changes.
+        self._endpoints.add_handler(added=self.enqueue, deleted=self.enqueue)
         selected = service_pods.PodEventHandlers(self._services, self.enqueue)
         selected.register(self._pods)
         self._shown = DelayedPods.shared(self._pods, self._services)
@@ -85,7 +82,7 @@ class EndpointsController(Controller):
         gone.
         """
         if self.is_behind(key):
-            return MIN_RECONCILE_INTERVAL_S if self.config.upstream_timing else None
+            return MIN_RECONCILE_INTERVAL_S  # The update that ends the lag enqueues nothing.
         service, current = self._services.get(key), self._endpoints.get(key)
         if service is None:
             managed = current is not None and meta.labels(current).get(MANAGED_BY_LABEL) == MANAGED_BY_VALUE

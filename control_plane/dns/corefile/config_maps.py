@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.control_plane.dns.corefile.syntax import FOLDER, MAIN
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-system"
@@ -12,6 +13,7 @@ MAIN_CONFIG_MAP: Final = "coredns"
 CUSTOM_CONFIG_MAP: Final = "coredns-custom"
 """The ConfigMap in which k3s and AKS accept additions, so that users need not edit the Corefile."""
 MOUNT_DIRECTORIES: Final = {MAIN_CONFIG_MAP: FOLDER, CUSTOM_CONFIG_MAP: f"{FOLDER}/custom"}
+_RAISED_TTL_ANNOTATION: Final = "argosy.dev/ttl-raised"
 
 # The layout matches kubeadm's Corefile, because users' scripts search for its lines.
 _DEFAULT: Final = """\
@@ -22,7 +24,7 @@ _DEFAULT: Final = """\
     kubernetes DOMAIN in-addr.arpa ip6.arpa {
        pods insecure
        fallthrough in-addr.arpa ip6.arpa
-       ttl 5
+       ttl 30
     }
     prometheus :9153
     forward . /etc/resolv.conf {
@@ -42,14 +44,24 @@ import /etc/coredns/custom/*.server
 _CLUSTER_ONLY: Final = ".:53 {\n kubernetes DOMAIN in-addr.arpa ip6.arpa {\n pods insecure\n }\n}\n"
 
 
-def default_config_map(domain: str, *, upstream_ttl: bool = False) -> JsonObject:
-    """Build the ConfigMap that holds the default Corefile for the cluster domain `domain`.
-
-    With `upstream_ttl`, clients may cache the cluster's records for 30 seconds, as with kubeadm, instead of five.
-    """
+def default_config_map(domain: str) -> JsonObject:
+    """Build the ConfigMap that holds the default Corefile for the cluster domain `domain`."""
     metadata = {"name": MAIN_CONFIG_MAP, "namespace": NAMESPACE}
-    data = {"Corefile": _DEFAULT.replace("DOMAIN", domain).replace("ttl 5", "ttl 30" if upstream_ttl else "ttl 5")}
+    data = {"Corefile": _DEFAULT.replace("DOMAIN", domain)}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+
+
+def raise_former_ttl(stored: JsonObject, domain: str) -> JsonObject | None:
+    """Return the ConfigMap with the default Corefile if it has that of releases up to 0.7.0, and otherwise None.
+
+    The result is annotated, so that a user who sets the former TTL again keeps it.
+    """
+    corefile, data = _DEFAULT.replace("DOMAIN", domain), stored.get("data") or {}
+    annotations = meta.annotations(stored)
+    if _RAISED_TTL_ANNOTATION in annotations or data.get("Corefile") != corefile.replace("ttl 30", "ttl 5"):
+        return None
+    metadata = {**meta.metadata(stored), "annotations": {**annotations, _RAISED_TTL_ANNOTATION: "true"}}
+    return {**stored, "metadata": metadata, "data": {**data, "Corefile": corefile}}
 
 
 def cluster_only_corefile(domain: str) -> dict[str, str]:

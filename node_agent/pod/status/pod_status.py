@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from argosy import versions
 from argosy.node_agent.pod.actions import is_initialized, should_restart_on_exit
 from argosy.node_agent.pod.status.phase import compute_phase
 from argosy.node_agent.pod.status.status_patch import RESIZE_CONDITIONS
@@ -20,14 +21,14 @@ from argosy.node_agent.runtime.interface import (
     RESTART_COUNT_ANNOTATION,
     ContainerState,
     ContainerStatus,
+    Sandbox,
 )
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import conditions, meta
+from argosy.objects import conditions, meta, sandbox_addresses
 from argosy.objects.pod_qos import qos_class
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-READY_TO_START_CONDITION = "PodReadyToStartContainers"
 ALL_RESTARTING_CONDITION = "AllContainersRestarting"
 LOST_CONTAINER_REASON = "ContainerStatusUnknown"
 LOST_CONTAINER_EXIT_CODE = 137
@@ -102,6 +103,8 @@ class StatusInputs:
     """The health of the devices allocated by device plugins, by container name."""
     terminal: bool = False
     """Whether the pod has terminated permanently, so that its phase is Succeeded or Failed."""
+    new_sandbox: Sandbox | None = None
+    """A sandbox that is newer than `pod_state`, in which the first containers are still being started."""
     restarting: bool = False
     """Whether its containers are being stopped for RestartAllContainers."""
     removed_containers: Mapping[str, JsonObject] = field(default_factory=dict)
@@ -470,17 +473,25 @@ def build_pod_status(pod: JsonObject, inputs: StatusInputs) -> JsonObject:
     return result
 
 
+def _ready_to_start(inputs: StatusInputs) -> JsonObject:
+    new, sandbox = inputs.new_sandbox, inputs.pod_state.ready_sandbox
+    if new is not None and versions.is_enabled("EarlyReadyToStartCondition"):
+        sandbox = new
+    has_network = sandbox is not None and (sandbox.host_network or bool(sandbox.ips))
+    condition: JsonObject = {"status": "True" if has_network else "False"}
+    if inputs.sandbox_error is not None and not has_network:
+        condition["reason"], condition["message"] = inputs.sandbox_error
+    elif new is not None and new.ips and not new.host_network:
+        condition["message"] = sandbox_addresses.format_message(new.ips)
+    return condition
+
+
 def _conditions(
     pod: JsonObject, inputs: StatusInputs, inits: Sequence[JsonObject], mains: Sequence[JsonObject], phase_: str
 ) -> list[JsonObject]:
     containers = _containers_ready(pod, inits, mains, phase_)
-    sandbox = inputs.pod_state.ready_sandbox
-    has_network = sandbox is not None and (sandbox.host_network or bool(sandbox.ips))
-    to_start: JsonObject = {"status": "True" if has_network else "False"}
-    if inputs.sandbox_error is not None and not has_network:
-        to_start["reason"], to_start["message"] = inputs.sandbox_error
     wanted: dict[str, JsonObject] = {
-        READY_TO_START_CONDITION: to_start,
+        sandbox_addresses.READY_TO_START_CONDITION: _ready_to_start(inputs),
         "Initialized": _initialized_condition(pod, inits, mains, phase_),
         "Ready": _ready(pod, containers),
         "ContainersReady": containers,

@@ -11,7 +11,7 @@ from argosy.node_agent.pod.status.pod_metrics import PodMetrics
 from argosy.node_agent.pod.status.pod_status import PodFailure, StatusInputs, WaitingState, build_pod_status
 from argosy.node_agent.pod.status.reporter import PodStatusReporter
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral, find_container
-from argosy.node_agent.runtime.interface import ContainerState
+from argosy.node_agent.runtime.interface import ContainerState, Sandbox
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -70,12 +70,19 @@ class StatusUpdater:
         self._messages.pop(container_id, None)
 
     def update(
-        self, pod_state: PodState, *, terminal: bool = False, ending: bool = False, restarting: bool = False
+        self,
+        pod_state: PodState,
+        *,
+        terminal: bool = False,
+        ending: bool = False,
+        restarting: bool = False,
+        new_sandbox: Sandbox | None = None,
     ) -> None:
         """Compute the status and report it.
 
         `terminal` means that the pod has terminated permanently. `ending` means that it is being stopped, and is not
         Failed until its containers have exited. `restarting` means that RestartAllContainers is in progress.
+        `new_sandbox` was created after `pod_state` was read, and shows only in PodReadyToStartContainers.
         """
         pod, granted = self._reporter.pod_with_status, self._resizer.allocated_pod(self._reporter.pod)
         for container in pod_state.containers:
@@ -105,6 +112,7 @@ class StatusUpdater:
             device_health=self._context.assignments.device_health(uid),
             terminal=terminal,
             restarting=restarting,
+            new_sandbox=new_sandbox,
             removed_containers=self.removed_containers,
         )
         self._report(inputs)

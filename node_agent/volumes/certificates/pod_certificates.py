@@ -118,7 +118,7 @@ class PodCertificates:
 
     def _changed(self, request: JsonObject, *_new: JsonObject) -> None:
         if (uid := meta.spec(request)["podUID"]) in self._sources:
-            self._node.wake_pod(uid)
+            self._node.on_content_changed(uid)
 
     def _jitter_s(self) -> float:
         """Return a random delay, which keeps pods that started together from refreshing together."""

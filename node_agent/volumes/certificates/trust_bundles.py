@@ -44,8 +44,7 @@ class TrustBundles:
         self._selected: dict[str, set[str]] = {}
         """By pod UID, the bundle names and signer names that the pod selects. Only the latter contain a slash."""
         self._salt = ""
-        if node.syncs_on_change:
-            self._bundles.add_handler(added=self._changed, updated=self._changed, deleted=self._changed)
+        self._bundles.add_handler(added=self._changed, updated=self._changed, deleted=self._changed)
 
     async def run(self) -> None:
         """Watch the bundles, once a pod needs them, until cancelled."""
@@ -91,4 +90,4 @@ class TrustBundles:
         names = meta.name(bundle), meta.spec(bundle)["signerName"]
         for uid, selected in self._selected.items():
             if not selected.isdisjoint(names):
-                self._node.wake_pod(uid)
+                self._node.on_content_changed(uid)

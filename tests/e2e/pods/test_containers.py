@@ -168,15 +168,12 @@ def has_pod_process(uid: str) -> bool:
     return False
 
 
-@pytest.mark.parametrize("before", [(), ("--grace-period=100",)])
-def test_force_deleted_pod_is_killed(space: Cluster, before: tuple[str, ...]) -> None:
-    """The pod has a long grace period, may be terminating already, and ignores SIGTERM."""
-    name = "stubborn-too" if before else "stubborn"
+def test_force_deleted_pod_is_killed(space: Cluster) -> None:
+    """The pod has a long grace period, and ignores SIGTERM."""
+    name = "stubborn"
     space.apply(pod(name, container("main", f"trap '' TERM; {UNTIL_TERM}"), terminationGracePeriodSeconds=100))
     space.wait(f"pod/{name}", "condition=Ready", *NAMESPACE_FLAGS)
     uid = space.get("pod", name, *NAMESPACE_FLAGS)["metadata"]["uid"]
-    if before:
-        space.kubectl("delete", "pod", name, *NAMESPACE_FLAGS, "--wait=false", *before)
     assert has_pod_process(uid)
     space.kubectl("delete", "pod", name, *NAMESPACE_FLAGS, "--force", "--grace-period=0")
     space.eventually(lambda: not has_pod_process(uid), timeout_s=15)

@@ -82,7 +82,7 @@ async def test_answers_over_udp_and_tcp_and_follows_changes(*, api: Any) -> None
         name = "web.default.svc.cluster.local"
         answer = DNSRecord.parse(await query_udp(dns.address, query(name)))
         assert [str(record.rdata) for record in answer.rr] == ["10.96.0.80"]
-        assert answer.header.aa == 1 and answer.rr[0].ttl == 5
+        assert answer.header.aa == 1 and answer.rr[0].ttl == 30
         first, second = await query_tcp(dns.address, query(name), query("10-1-2-3.default.pod.cluster.local"))
         assert values(first) == ["10.96.0.80"] and values(second) == ["10.1.2.3"]
         missing = DNSRecord.parse(await query_udp(dns.address, query("no.default.svc.cluster.local")))

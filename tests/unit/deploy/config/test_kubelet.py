@@ -78,7 +78,7 @@ def test_the_ids_of_user_namespaces_are_a_flag() -> None:
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("syncFrequency: 0s\nnodeLeaseDurationSeconds: 0", {"pod_sync_period_s": 0, "node_lease_duration_s": 40}),
+        ("syncFrequency: 0s\nnodeLeaseDurationSeconds: 0", {"pod_sync_period_s": 10, "node_lease_duration_s": 40}),
         (
             "syncFrequency: 1m30s\nnodeLeaseDurationSeconds: 20",
             {"pod_sync_period_s": 90, "node_lease_duration_s": 20},

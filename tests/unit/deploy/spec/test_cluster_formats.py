@@ -76,17 +76,14 @@ def test_format_11_has_the_cache_the_upgrade_and_the_likeness_to_kind() -> None:
 
 
 @pytest.mark.parametrize(
-    ("release", "recorded_value", "is_like_kind", "finishes"),
-    [("0.6.0", {}, True, False), ("0.7.0", {}, False, False), ("0.7.0", {"like_kind": True}, True, True)],
+    ("release", "recorded_value", "is_like_kind"),
+    [("0.6.0", {}, True), ("0.7.0", {}, False), ("0.7.0", {"like_kind": True}, True)],
 )
-def test_only_an_earlier_release_s_cluster_is_taken_to_be_like_kind(
-    layout, release, recorded_value, is_like_kind, finishes
-) -> None:
+def test_only_an_earlier_release_s_cluster_is_taken_to_be_like_kind(release, recorded_value, is_like_kind) -> None:
     stored = json.loads(read_config("config-9")) | {"created_by": release} | recorded_value
     stored["nodes"][0]["name"] = "stored-control-plane"
     config = parse_config(json.dumps(stored).encode())
-    services = node.build_service_specs(config, build_topology(layout, config), config.nodes[0], "/cni")
-    assert (config.like_kind, "--finish-pod-start" in json.dumps(services)) == (is_like_kind, finishes)
+    assert config.like_kind == is_like_kind
     assert json.loads(cluster.encode_config(config)) == stored
 
 

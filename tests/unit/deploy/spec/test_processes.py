@@ -332,8 +332,8 @@ def test_api_addresses_are_excluded_from_node_certificates(is_virtual: bool, unp
     assert line[line.index("--unproven-addresses") + 1] == unproven
 
 
-def test_upstream_timing_reaches_the_kubelet_and_kube_proxy() -> None:
+def test_upstream_timing_reaches_the_kubelet() -> None:
     config = replace(JOINED, upstream_timing=True)
     services = node.build_service_specs(config, topology_of(config), config.nodes[0], "/usr/lib/cni")["services"]
     lines = {item["name"]: " ".join(item["arguments"]) for item in services}
-    assert "--upstream-timing" in lines["agent"] and "--min-sync-period-s 1 " in lines["proxy"]
+    assert "--upstream-timing" in lines["agent"]

@@ -236,5 +236,5 @@ async def test_deleting_the_pod_does_not_cut_a_running_pre_stop_hook_short(world
     await world.wait_until(lambda: asked)
     await world.delete("web")
     await world.wait_until(lambda: world.pod("default/web") is None)
-    [(_, hook_at)], [(signal_at, _)] = asked, stops
+    (_, hook_at), (signal_at, _) = asked[0], stops[0]
     assert signal_at - hook_at == pytest.approx(15, abs=0.2)

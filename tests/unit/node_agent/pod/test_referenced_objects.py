@@ -63,10 +63,10 @@ async def test_a_finished_pod_does_not_keep_an_immutable_object_cached(world: Wo
 
 @pytest.mark.parametrize(
     ("settings", "earliest_s", "latest_s"),
-    [({}, 0, 1), ({"sync_frequency": 20}, 14, 30), ({"upstream_timing": True}, 54, 90)],
+    [({}, 4, 10), ({"sync_frequency": 20}, 14, 30), ({"upstream_timing": True}, 54, 90)],
 )
 @scene(partial(run_on_node, start=False))
-async def test_a_changed_config_map_refreshes_volumes_at_once_or_at_the_next_sync(
+async def test_a_changed_config_map_refreshes_volumes_at_the_next_sync(
     world: World, *, settings: dict[str, Any], earliest_s: float, latest_s: float
 ) -> None:
     volumes = world.start(**settings).context.volumes
@@ -81,3 +81,28 @@ async def test_a_changed_config_map_refreshes_volumes_at_once_or_at_the_next_syn
         assert world.host.clock.monotonic() - changed_s >= earliest_s
         world.api.change("pods", "default/web", {"metadata": {"annotations": {"sync": "now"}}})
         await world.wait_until(lambda: refresh.call_count > 1, 1)
+
+
+@scene(run_on_node)
+async def test_the_periodic_sync_of_a_pod_is_skipped_while_nothing_changes(world: World) -> None:
+    put_settings(world, "old")
+    await value_for_new_pod(world, "web")
+    await asyncio.sleep(1)
+    volumes = world.agent.context.volumes
+    with mock.patch.object(volumes, "set_up", wraps=volumes.set_up) as refresh:
+        await asyncio.sleep(35)
+        assert not refresh.called
+        world.api.change("configmaps", "default/settings", {"data": {"a": "new"}})
+        await asyncio.sleep(15)
+        assert refresh.call_count == 1
+
+
+@pytest.mark.parametrize("has_neighbor", [False, True])
+@scene(run_on_node)
+async def test_a_container_starts_as_soon_as_its_config_map_appears(world: World, *, has_neighbor: bool) -> None:
+    pod = reader("web")
+    pod["spec"]["containers"] += [{"name": "neighbor", "image": "busybox:1"}] * has_neighbor
+    world.api.put("pods", pod)
+    await asyncio.sleep(31)
+    put_settings(world, "late")
+    await world.wait_until(lambda: world.container("default/web", "main").get("containerID"), 0.5)

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from argosy.node_agent.pod.status.pod_status import PodFailure
 from argosy.node_agent.runtime.interface import ContainerState
 from tests.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
@@ -20,27 +21,33 @@ async def wait_for_containers_stopped(world: World, within_s: float) -> None:
         await asyncio.sleep(0.05)
 
 
-@pytest.mark.parametrize("at_first_s", [None, 600])
 @scene(run_on_node)
-async def test_a_pod_that_is_deleted_by_force_ends_at_once(world: World, *, at_first_s: int | None) -> None:
+async def test_a_pod_that_is_deleted_by_force_ends_at_once(world: World) -> None:
     world.api.put("pods", make_pod(annotations=IGNORES_SIGTERM, terminationGracePeriodSeconds=600))
     await world.wait_for_ready("default/web")
-    if at_first_s is not None:
-        await world.delete("web", grace_s=at_first_s)
-        await asyncio.sleep(5)
     await world.delete("web", grace_s=0)
     assert world.pod("default/web") is None
     await wait_for_containers_stopped(world, within_s=2.5)
 
 
+@pytest.mark.parametrize("second_s", [0, 1])
+@pytest.mark.parametrize("is_evicted", [False, True])
 @scene(run_on_node)
-async def test_shorter_grace_period_overrides_a_longer_one(world: World) -> None:
+async def test_a_later_delete_does_not_shorten_a_running_grace_period(
+    world: World, *, is_evicted: bool, second_s: int
+) -> None:
     world.api.put("pods", make_pod(annotations=IGNORES_SIGTERM))
     await world.wait_for_ready("default/web")
-    await world.delete("web", grace_s=600)
+    if is_evicted:
+        (worker,) = world.agent.pods.workers.values()
+        worker.evict(PodFailure("Evicted", "planned"), 40)
+    else:
+        await world.delete("web", grace_s=40)
     await asyncio.sleep(5)
-    await world.delete("web", grace_s=1)
-    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=3)
+    await world.delete("web", grace_s=second_s)
+    await asyncio.sleep(34)
+    assert [each.state for each in await world.runtime.list_containers()] == [ContainerState.RUNNING]
+    await wait_for_containers_stopped(world, within_s=2)
 
 
 @scene(run_on_node)

@@ -28,13 +28,15 @@ async def test_deleting_a_starting_pod_does_not_cancel_runtime_calls(world: Worl
     assert world.status("default/next")["podIP"] == "10.244.1.2"
 
 
-@pytest.mark.parametrize(("after_s", "exit_codes"), [(0.05, (137, 137)), (0.105, (143, 137)), (0.16, (143, 143))])
+@pytest.mark.parametrize(("after_s", "exit_codes"), [(0.05, (143, 143)), (0.105, (143, 143)), (0.05, (143, 137))])
 @scene(run_on_node)
 async def test_containers_of_a_pod_deleted_during_start_are_all_terminated(
     world: World, *, after_s: float, exit_codes: tuple[int, int]
 ) -> None:
-    """A created container is started and gets SIGTERM. One never created gets `ContainerStatusUnknown`."""
+    """A start runs to its end, and the containers get SIGTERM. One never created gets `ContainerStatusUnknown`."""
     pod = make_pod(containers=[{"name": name, "image": "busybox:1"} for name in ("main", "second")])
+    if exit_codes[1] == 137:
+        pod["spec"]["containers"][1]["envFrom"] = [{"configMapRef": {"name": "missing"}}]
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)
     await asyncio.sleep(after_s)
@@ -59,20 +61,6 @@ async def test_containers_after_an_unfinished_init_stay_waiting_on_deletion(worl
     assert world.container("default/web", "one")["state"]["terminated"]["exitCode"] == 143
     for name in ("two", "main"):
         assert world.container("default/web", name)["state"] == {"waiting": {"reason": "PodInitializing"}}
-
-
-@scene(run_on_node)
-async def test_image_pull_continues_and_does_not_block_pod_deletion(world: World) -> None:
-    world.runtime.times = FakeLatencies(pull_s=100.0)
-    world.api.put("pods", make_pod(containers=[{"name": "main", "image": "large:1"}]))
-    await world.wait_until(lambda: world.events("Pulling"))
-    await asyncio.sleep(1)
-    await world.delete("web")
-    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=5)
-    assert await world.runtime.image_status("large:1") is None
-    await asyncio.sleep(100)
-    assert await world.runtime.image_status("large:1") is not None
-    assert world.runtime.cancelled_calls == []
 
 
 @scene(run_on_node)

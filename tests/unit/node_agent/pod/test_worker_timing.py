@@ -8,9 +8,12 @@ from unittest import mock
 
 import pytest
 
+from argosy.network_policy.policy import parse_pod, strip_unused_pod_fields
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.fake import FakeLatencies
 from argosy.node_agent.runtime.interface import UNAVAILABLE, RuntimeFailure
+from argosy.objects import conditions
+from argosy.objects.sandbox_addresses import READY_TO_START_CONDITION, read_addresses
 from tests.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
@@ -85,38 +88,21 @@ async def test_starts_and_exits_are_reported_at_once_or_after_a_relist(
         assert 0.7 < longest_s < 1.4 if upstream_timing else longest_s < 0.4
 
 
-@pytest.mark.parametrize(
-    ("upstream_timing", "hook_s", "waited_s"), [(False, 10, 10), (False, 100, 30), (True, 100, 100)]
-)
-@scene(run)
-async def test_pre_stop_runs_after_post_start(
-    world: World, *, upstream_timing: bool, hook_s: int, waited_s: int
-) -> None:
-    world.start(upstream_timing=upstream_timing)
-    hooks = {"postStart": {"sleep": {"seconds": hook_s}}, "preStop": {"sleep": {"seconds": 5}}}
+@scene(run_on_node)
+async def test_a_deletion_waits_for_post_start_however_long_it_takes(world: World) -> None:
+    hooks = {"postStart": {"sleep": {"seconds": 100}}, "preStop": {"sleep": {"seconds": 5}}}
     world.api.put("pods", make_pod(containers=[{"name": "main", "image": "busybox:1", "lifecycle": hooks}]))
     await world.wait_until(lambda: world.events("Started"))
-    assert await measure_deletion_s(world) == pytest.approx(waited_s + 5, abs=1.5)
+    assert await measure_deletion_s(world) == pytest.approx(105, abs=1.5)
 
 
+@pytest.mark.parametrize(("volumes_s", "gone_s"), [(0, 50 + 30), (1000, 0)])
 @scene(run)
-async def test_with_upstream_timing_a_deletion_waits_for_an_image_pull(world: World) -> None:
-    world.start(upstream_timing=True)
-    world.runtime.times = FakeLatencies(pull_s=50.0)
-    world.api.put("pods", make_pod(containers=[{"name": "main", "image": "large:1"}]))
-    await world.wait_until(lambda: world.events("Pulling"))
-    assert await measure_deletion_s(world) == pytest.approx(50, abs=2)
-
-
-@pytest.mark.parametrize(
-    ("finish_pod_start", "volumes_s", "gone_s"), [(False, 1, 0), (True, 0, 40), (True, 1, 41), (True, 1000, 2)]
-)
-@scene(run)
-async def test_finish_pod_start_starts_a_deleted_pod_and_gives_it_its_grace_period(
-    world: World, *, finish_pod_start: bool, volumes_s: float, gone_s: float
+async def test_a_deletion_waits_for_an_image_pull_but_not_for_volumes(
+    world: World, *, volumes_s: float, gone_s: float
 ) -> None:
-    volumes = world.start(finish_pod_start=finish_pod_start).context.volumes
-    world.runtime.times = FakeLatencies(pull_s=10.0)
+    volumes = world.start().context.volumes
+    world.runtime.times = FakeLatencies(pull_s=50.0)
 
     async def set_up_slowly(*_arguments: Any) -> None:
         await asyncio.sleep(volumes_s)
@@ -128,31 +114,22 @@ async def test_finish_pod_start_starts_a_deleted_pod_and_gives_it_its_grace_peri
         assert await measure_deletion_s(world) == pytest.approx(gone_s, abs=1)
 
 
-@pytest.mark.parametrize(("upstream_timing", "stopped_s"), [(False, 2), (True, 25)])
+@pytest.mark.parametrize(("version", "ready_to_start"), [("1.35", "False"), ("1.36", "True")])
 @scene(run)
-async def test_with_upstream_timing_a_running_grace_period_is_not_shortened(
-    world: World, *, upstream_timing: bool, stopped_s: float
+async def test_only_policies_and_faults_learn_the_pod_ip_during_post_start(
+    world: World, *, emulate: Any, version: str, ready_to_start: str
 ) -> None:
-    world.start(upstream_timing=upstream_timing, finish_pod_start=True)
-    world.api.put("pods", make_pod(annotations={"fake.argosy.dev/stop-after-s": "1000"}))
-    await world.wait_for_ready("default/web")
-    await world.delete("web")
-    await asyncio.sleep(5)
-    shortened_s = world.host.clock.monotonic()
-    world.api.change("pods", "default/web", {"metadata": {"deletionGracePeriodSeconds": 1}})
-    await world.wait_until(lambda: world.pod("default/web") is None)
-    assert world.host.clock.monotonic() - shortened_s == pytest.approx(stopped_s, abs=1)
-
-
-@both_timings
-@scene(run)
-async def test_with_upstream_timing_the_pod_ip_is_reported_after_post_start(
-    world: World, *, upstream_timing: bool
-) -> None:
-    world.start(upstream_timing=upstream_timing)
+    emulate(version)
+    world.start()
     hooks = {"postStart": {"sleep": {"seconds": 20}}}
     world.api.put("pods", make_pod(containers=[{"name": "main", "image": "busybox:1", "lifecycle": hooks}]))
     await world.wait_until(lambda: world.events("Started"))
     await asyncio.sleep(15)
-    assert ("podIP" in world.status("default/web")) != upstream_timing
+    assert not {"podIP", "podIPs"} & world.status("default/web").keys()
+    assert world.condition("default/web", READY_TO_START_CONDITION) == ready_to_start
+    early = parse_pod(strip_unused_pod_fields(world.pod("default/web")))
     await world.wait_until(lambda: "podIP" in world.status("default/web"), 7)
+    started = world.pod("default/web")
+    assert read_addresses(started) == [started["status"]["podIP"]]
+    assert early == parse_pod(strip_unused_pod_fields(started))
+    assert "message" not in conditions.get(started, READY_TO_START_CONDITION)

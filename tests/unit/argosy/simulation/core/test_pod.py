@@ -120,8 +120,17 @@ async def test_termination_waits_for_pre_stop_and_shutdown_within_the_grace_peri
     patient.pod.terminate(30)
     hurried.pod.terminate(2)
     phases = [(await run.status_at(200))["phase"] for run in (patient, strict, hurried)]
-    assert phases == ["Succeeded", "Failed", "Failed"]
-    assert [run.times_s[ProcessState.STOPPED] for run in (patient, strict, hurried)] == [[115], [112], [106]]
+    assert phases == ["Succeeded", "Failed", "Succeeded"]
+    assert [run.times_s[ProcessState.STOPPED] for run in (patient, strict, hurried)] == [[115], [112], [115]]
+
+
+@scene(virtual_time)
+async def test_a_pod_that_is_deleted_during_its_setup_starts_before_it_stops() -> None:
+    run = Run(PodBehavior(setup_s=20, shutdown_s=5))
+    await asyncio.sleep(1)
+    run.pod.terminate(30)
+    assert (await run.status_at(100))["phase"] == "Succeeded"
+    assert (run.times_s[ProcessState.STARTING], run.times_s[ProcessState.STOPPED]) == ([20], [25])
 
 
 @scene(virtual_time)

@@ -1,10 +1,10 @@
 """Tests for custom resources in the garbage collector and the namespace controller."""
 
-import itertools
 from typing import Any
 
 import pytest
 
+from argosy.control_plane.controllers.config import DEFAULT_DISCOVERY_PERIOD_S
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
@@ -43,9 +43,10 @@ async def widgets(cluster: Cluster, namespace: str = "default") -> list[str]:
     return sorted(meta.name(each) for each in await cluster.list(WIDGETS, namespace))
 
 
-async def install_crd(cluster: Cluster) -> None:
+async def install_crd(cluster: Cluster, wait_s: float = DEFAULT_DISCOVERY_PERIOD_S + 1) -> None:
+    """Create the CRD, and by default wait until the controllers have discovered it."""
     await cluster.create(DEFINITIONS, DEFINITION)
-    await cluster.settle(1)
+    await cluster.settle(wait_s)
     found = await cluster.get(DEFINITIONS, WIDGETS)
     assert found is not None and conditions.is_true(found, "Established")
 
@@ -120,36 +121,6 @@ async def test_namespace_deletion_deletes_its_custom_resources(cluster: Cluster)
     assert await widgets(cluster, "short") == []
 
 
-@scene(run, polls=True)
-async def test_unavailable_group_is_rediscovered_with_backoff(cluster: Cluster) -> None:
-    manager = cluster.start_controllers("garbage-collector-controller")
-    await cluster.settle(2)
-    collector = next(each for each in manager.controllers if isinstance(each, GarbageCollector))
-    asked: list[float] = []
-    discover = collector._discover
-
-    async def counted(groups: Any = None) -> bool:
-        asked.append(cluster.host.clock.monotonic())
-        return await discover(groups)
-
-    collector._discover = counted  # type: ignore[method-assign]
-    await cluster.settle(100)
-    assert len(asked) in (3, 4), "every 30 s"
-    asked.clear()
-    spec = {"group": "away.example.com", "version": "v1", "groupPriorityMinimum": 1500, "versionPriority": 15}
-    spec["service"] = {"namespace": "default", "name": "nobody"}  # type: ignore[assignment]
-    made = {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "spec": spec}
-    await cluster.create("apiservices.apiregistration.k8s.io", {**made, "metadata": {"name": "v1.away.example.com"}})
-    await cluster.settle(100)
-    gaps = [round(later - earlier) for earlier, later in itertools.pairwise(asked)]
-    assert [gap for gap in gaps if gap][:6] == [1, 2, 4, 8, 16, 30]
-    assert len(gaps) < 10
-    asked.clear()
-    await cluster.delete("apiservices.apiregistration.k8s.io", "v1.away.example.com")
-    await cluster.settle(1)
-    assert asked and not collector._discovery_incomplete
-
-
 @scene(run)
 async def test_temporarily_unavailable_owner_resource_keeps_its_dependents(cluster: Cluster) -> None:
     manager = cluster.start_controllers("garbage-collector-controller")
@@ -168,17 +139,19 @@ async def test_temporarily_unavailable_owner_resource_keeps_its_dependents(clust
     assert await names(cluster) == []
 
 
-@pytest.mark.parametrize("upstream_timing", [False, True])
+@pytest.mark.parametrize(
+    ("options", "period_s"), [({}, 10), ({"upstream_timing": True}, 30), ({"discovery_period": 7}, 7)]
+)
 @scene(run)
-async def test_a_new_crd_is_noticed_at_once_or_at_the_next_discovery(
-    cluster: Cluster, *, upstream_timing: bool
+async def test_a_new_crd_is_noticed_at_the_next_discovery(
+    cluster: Cluster, *, options: dict[str, Any], period_s: float
 ) -> None:
-    cluster.start_controllers("garbage-collector-controller", upstream_timing=upstream_timing)
+    cluster.start_controllers("garbage-collector-controller", **options)
     await cluster.settle(2)
-    await install_crd(cluster)
+    await install_crd(cluster, 1)
     await cluster.create("configmaps", config_map("owned", await cluster.create(WIDGETS, widget("top"))))
     await cluster.delete(WIDGETS, "default/top", propagation="Background")
-    await cluster.settle(22)
-    assert await names(cluster) == (["owned"] if upstream_timing else [])
-    await cluster.settle(12)
+    await cluster.settle(period_s - 4)
+    assert await names(cluster) == ["owned"]
+    await cluster.settle(2)
     assert await names(cluster) == []

@@ -111,7 +111,6 @@ async def test_custom_resources_are_counted(cluster: Cluster) -> None:
     cluster.start_controllers(NAME)
     await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
     await cluster.settle(2)
-    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
     await install_crd(cluster)
     await cluster.create(WIDGETS, widget("one"))
     assert await get_quota_usage(cluster) == {"count/widgets.example.com": "1"}
@@ -119,21 +118,6 @@ async def test_custom_resources_are_counted(cluster: Cluster) -> None:
     await cluster.settle(40)
     assert await get_quota_usage(cluster) == {"count/widgets.example.com": "1"}
     await cluster.delete(WIDGETS, "default/one")
-    await cluster.settle(5)
-    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
-
-
-@scene(run)
-async def test_custom_resources_defined_after_the_quota_are_released_at_once(cluster: Cluster) -> None:
-    cluster.start_controllers(NAME)
-    await cluster.settle(2)
-    await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
-    await cluster.settle(2)
-    await install_crd(cluster)
-    await cluster.create(WIDGETS, widget("a"))
-    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "1"}
-    await cluster.settle(2)
-    await cluster.delete(WIDGETS, "default/a")
     await cluster.settle(5)
     assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
 
@@ -235,19 +219,23 @@ async def test_pod_level_downsize_releases_quota(cluster: Cluster) -> None:
     assert await get_quota_usage(cluster) == {"requests.cpu": "600m"}
 
 
-@pytest.mark.parametrize(("upstream_timing", "used"), [(False, "0"), (True, "1")])
+@pytest.mark.parametrize("is_quota_first", [False, True])
+@pytest.mark.parametrize(("upstream_timing", "counted_s"), [(False, 10), (True, 300)])
 @scene(run)
-async def test_a_later_crd_is_noticed_at_once_or_at_the_next_discovery(
-    cluster: Cluster, *, upstream_timing: bool, used: str
+async def test_a_quota_rejects_the_objects_of_a_new_crd_until_it_counts_them(
+    cluster: Cluster, *, is_quota_first: bool, upstream_timing: bool, counted_s: float
 ) -> None:
     cluster.start_controllers(NAME, upstream_timing=upstream_timing)
-    await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
     await cluster.settle(2)
-    await install_crd(cluster)
+    if not is_quota_first:
+        await install_crd(cluster, 1)
+    await cluster.create("resourcequotas", quota(count__widgets_example_com="1", configmaps="1"))
+    if is_quota_first:
+        await install_crd(cluster, 1)
+    await cluster.settle(counted_s - 4)
+    assert await get_quota_usage(cluster) == {"configmaps": "0"}
+    with pytest.raises(ApiError, match="status unknown for quota"):
+        await cluster.create(WIDGETS, widget("a"))
+    await cluster.settle(2)
     await cluster.create(WIDGETS, widget("a"))
-    await cluster.settle(2)
-    await cluster.delete(WIDGETS, "default/a")
-    await cluster.settle(20)
-    assert await get_quota_usage(cluster) == {"count/widgets.example.com": used}
-    await cluster.settle(8)
-    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
+    assert await get_quota_usage(cluster) == {"configmaps": "0", "count/widgets.example.com": "1"}

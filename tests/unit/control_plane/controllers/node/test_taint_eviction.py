@@ -1,12 +1,9 @@
 """Tests that NoExecute taints evict pods when their tolerations expire."""
 
-import pytest
-
-from argosy.control_plane.controllers.node.taint_eviction import eviction_time
+from argosy.control_plane.controllers.node.taint_eviction import compute_tolerated_s
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.simulation.core.virtual import EPOCH_S
 from tests.scene import scene
 from tests.unit.control_plane.controllers.common.test_pod_status import running_pod
 from tests.unit.control_plane.controllers.world import World, pod, run
@@ -36,23 +33,20 @@ async def test_toleration_of_a_taint_without_time_added_starts_when_first_seen(w
     assert world.events("TaintManagerEviction") == ["Marking for deletion Pod default/web"]
 
 
-def test_the_shortest_toleration_counts_from_the_taint_or_the_later_pod() -> None:
-    at = {"key": "a", "effect": "NoExecute", "timeAdded": rfc3339(EPOCH_S)}
-    other = {"key": "b", "effect": "NoExecute", "timeAdded": rfc3339(EPOCH_S)}
+def test_the_shortest_toleration_counts() -> None:
     long_ = {"key": "a", "operator": "Exists", "tolerationSeconds": 100}
     short = {"key": "b", "operator": "Exists", "tolerationSeconds": 20}
     ever = {"key": "b", "operator": "Exists"}
 
-    def when(tolerations: list[JsonObject], created: float = EPOCH_S - 500) -> float | None:
-        made = pod("p", spec={"tolerations": tolerations}, metadata={"creationTimestamp": rfc3339(created)})
-        return eviction_time(made, [at, other])
+    def tolerated_s(*tolerations: JsonObject) -> int | None:
+        taints = [{"key": key, "effect": "NoExecute"} for key in "ab"]
+        return compute_tolerated_s(pod("p", spec={"tolerations": list(tolerations)}), taints)
 
-    assert when([long_, short]) == EPOCH_S + 20
-    assert when([long_, ever]) == EPOCH_S + 100
-    assert when([long_]) == 0
-    assert when([{"operator": "Exists"}]) is None
-    assert when([long_, short], created=EPOCH_S + 50) == EPOCH_S + 70
-    assert eviction_time(pod("p"), []) is None
+    assert tolerated_s(long_, short) == 20
+    assert tolerated_s(long_, ever) == 100
+    assert tolerated_s(long_) == 0
+    assert tolerated_s({"operator": "Exists"}) is None
+    assert compute_tolerated_s(pod("p"), []) is None
 
 
 def put_tolerant_pod(world: World) -> None:
@@ -64,10 +58,9 @@ def taint_now(world: World, key: str) -> None:
     world.api.put("nodes", node([{"key": key, "effect": "NoExecute", "timeAdded": rfc3339(world.host.clock.now())}]))
 
 
-@pytest.mark.parametrize("upstream_timing", [False, True])
 @scene(run)
-async def test_replacing_a_taint_does_not_postpone_an_eviction(world: World, *, upstream_timing: bool) -> None:
-    world.start_controllers("taint-eviction-controller", upstream_timing=upstream_timing)
+async def test_replacing_a_taint_does_not_postpone_an_eviction(world: World) -> None:
+    world.start_controllers("taint-eviction-controller")
     put_tolerant_pod(world)
     taint_now(world, "not-ready")
     await world.settle(40)
@@ -78,16 +71,13 @@ async def test_replacing_a_taint_does_not_postpone_an_eviction(world: World, *, 
     assert world.events("TaintManagerEviction") == ["Marking for deletion Pod default/p"]
 
 
-@pytest.mark.parametrize("upstream_timing", [False, True])
 @scene(run)
-async def test_only_upstream_timing_restarts_tolerations_with_the_controller(
-    world: World, *, upstream_timing: bool
-) -> None:
+async def test_tolerations_restart_with_the_controller(world: World) -> None:
     put_tolerant_pod(world)
     taint_now(world, "unreachable")
     await world.settle(100)
-    world.start_controllers("taint-eviction-controller", upstream_timing=upstream_timing)
+    world.start_controllers("taint-eviction-controller")
     await world.settle(58)
-    assert bool(world.events("TaintManagerEviction")) != upstream_timing
+    assert not world.events("TaintManagerEviction")
     await world.settle(5)
     assert world.events("TaintManagerEviction")

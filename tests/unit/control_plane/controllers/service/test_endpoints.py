@@ -411,7 +411,9 @@ async def test_pod_triggers_a_sync_only_when_it_has_or_loses_an_ip(world: World,
 
 @pytest.mark.parametrize("upstream_timing", [False, True])
 @scene(run)
-async def test_upstream_timing_delays_the_repair_of_edited_endpoints(world: World, *, upstream_timing: bool) -> None:
+async def test_edited_slices_are_repaired_and_edited_endpoints_only_when_a_pod_changes(
+    world: World, *, upstream_timing: bool
+) -> None:
     def has_subsets() -> bool:
         return bool(world.api.all("endpoints")[0].get("subsets"))
 
@@ -423,9 +425,9 @@ async def test_upstream_timing_delays_the_repair_of_edited_endpoints(world: Worl
     world.api.change("endpointslices", meta.key(world.api.all("endpointslices")[0]), {"endpoints": []})
     world.api.change("endpoints", "default/web", {"subsets": None})
     await world.settle(0.5)
-    assert bool(endpoint_conditions(world)) == has_subsets() != upstream_timing
+    assert bool(endpoint_conditions(world)) != upstream_timing
     await world.settle(1)
-    assert endpoint_conditions(world) and has_subsets() != upstream_timing
+    assert endpoint_conditions(world) and not has_subsets()
     world.api.put("pods", web_pod(world, "b", "10.244.0.2"))
     await world.settle(0.5)
     assert len(endpoint_conditions(world)) == 2 and has_subsets()

@@ -74,8 +74,6 @@ async def test_stalled_pulls_block_only_their_own_pods(world: World) -> None:
     await asyncio.sleep(60)
     assert len(world.events("PullStalled")) == 4
     assert 'Pulling image "slow.test/0:1" has made no progress for 60 s' in world.events("PullStalled")
-    await world.delete("slow-0")
-    await world.wait_until(lambda: world.pod("default/slow-0") is None, limit_s=5)
 
 
 def test_image_names() -> None:

@@ -50,7 +50,7 @@ class Kubelet:
         nodes = Informer(client.nodes, cluster.host, fields="metadata.name=a")
         recorder = EventRecorder(client, cluster.host, "kubelet")
         self.sources = CertificateSources(
-            NodeContext("a", cluster.host, client, recorder, nodes, lambda _uid: self._woken.set())
+            NodeContext("a", cluster.host, client, recorder, nodes, lambda _uid: None, lambda _uid: self._woken.set())
         )
         # The first request fails, because the Node's UID is not known yet.
         for work in (self._sync_forever(), self.sources.run(), self._later(nodes)):
