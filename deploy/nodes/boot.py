@@ -1,15 +1,11 @@
 """Boots a node: enters its namespaces, builds its root file system and becomes its PID 1.
 
-The supervisor runs it as a script (`python -I -S boot.py SPEC.json`). It imports only the standard library, so that
-PID 1 stays small. It prints the host PID of the node's PID 1 and exits, leaving that child running. The specification
-comes from `argosy.deploy.nodes.node.build_boot_spec`.
+The supervisor runs it as a script (`python -I -S boot.py SPEC.json`). It imports only the standard library and two
+modules beside it, so that PID 1 stays small. It prints the host PID of the node's PID 1 and exits, leaving that child
+running. The specification comes from `argosy.deploy.nodes.node.build_boot_spec`.
 
-The root and the host's other disks are overlays: a node reads the host's files, but its writes are private and
-survive a crash. /var is its own directory, and /run and /tmp start empty. /sys/fs/cgroup is remounted in a cgroup
-namespace whose root is the node's cgroup.
-
-A user namespace may not overlay a directory that has mounts below it, because that would show what they hide. The
-root of a rootless node is therefore a private directory, with an overlay of each host directory that has none.
+The root shows the host's files (`argosy.deploy.nodes.host_files`). /var is the node's own directory, and /run and
+/tmp start empty. /sys/fs/cgroup is remounted in a cgroup namespace whose root is the node's cgroup.
 
 On a joined machine (`is_machine`), the node uses the machine's root, processes and devices. Only the kubelet's and
 containerd's own directories are mounted over them, invisibly to the host.
@@ -18,31 +14,45 @@ containerd's own directories are mounted over them, invisibly to the host.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import errno
 import json
 import os
 import re
 import signal
-import stat
 import sys
 from collections.abc import Iterable
 from typing import Any
 
-MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32, 4096
-MS_REC, MS_PRIVATE, MS_SLAVE, MS_SHARED = 16384, 1 << 18, 1 << 19, 1 << 20
-PR_SET_CHILD_SUBREAPER = 36
-MNT_DETACH = 2
-MAX_SYMLINKS = 40
-SYS_OPEN_TREE, SYS_MOVE_MOUNT = 428, 429
-AT_FDCWD, AT_RECURSIVE, OPEN_TREE_CLONE, MOVE_MOUNT_F_EMPTY_PATH = -100, 0x8000, 1, 4
-CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
+if __name__ == "__main__":  # A script that runs with -I -S does not find its own package.
+    sys.path.append(os.path.abspath(f"{__file__}/../../../.."))
+
+from argosy.deploy.nodes.host_files import mount_host_root, mount_rootless_root
+from argosy.deploy.nodes.mounting import (
+    CLONE_NEWNS,
+    MNT_DETACH,
+    MS_BIND,
+    MS_NODEV,
+    MS_NOEXEC,
+    MS_NOSUID,
+    MS_PRIVATE,
+    MS_REC,
+    MS_SHARED,
+    MS_SLAVE,
+    bind_mount,
+    check_call,
+    clone_mount_tree,
+    libc,
+    mount,
+    mount_overlay,
+)
+
+CLONE_NEWCGROUP, CLONE_NEWUTS = 0x02000000, 0x04000000
 CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
+PR_SET_CHILD_SUBREAPER = 36
+MAX_SYMLINKS = 40
 LARGE_TMPFS_OPTIONS = "size=50%,nr_inodes=0,mode=755"
 SECURITYFS = "/sys/kernel/security"
 APPARMOR_PARSER = "/sbin/apparmor_parser"
-OWN_DIRS = ("/proc", "/sys", "/dev", "/run", "/tmp", "/var")  # noqa: S108
-"""The directories in which a node sees nothing of the host's disks."""
 KERNEL_PATHS = re.compile(r"/(sys|dev|dev/pts|(proc|sys/fs/cgroup)(/.*)?)")
 """The paths that no extra mount may replace."""
 FIXED_DIRS = re.compile(r"/sys/|/dev/(?!shm/)")
@@ -53,8 +63,6 @@ PRIVATE_RUN_DIRS = ("/run/containerd", "/run/cni", "/run/argosy")
 """The directories that start empty for the node on a joined machine."""
 SHARED_VAR_DIRS = ("lib", "log", "cache", "spool", "opt", "local", "tmp")
 """The directories under /var that such a node shares with the host, owning only some subdirectories."""
-
-_libc = ctypes.CDLL(None, use_errno=True)
 
 BootSpec = dict[str, Any]
 """The JSON specification from `argosy.deploy.nodes.node.build_boot_spec`:
@@ -67,6 +75,8 @@ BootSpec = dict[str, Any]
 - `is_rootless`: whether the node is in a user namespace.
 - `writable`: further directories of the host that a rootless node must be able to write to.
 - `disks`: the mount points of the host's other disks.
+- `homes`: the host's home directories, which are empty in the node.
+- `links`: the targets of the symlinks to make in those, by path.
 - `binds`: bind mounts as (host path, node path, writable).
 - `propagation`: HostToContainer or Bidirectional by node path, for the bind mounts that are not private.
 - `covers`: private directories as (node path, host directory with the initial contents, or empty).
@@ -78,73 +88,16 @@ BootSpec = dict[str, Any]
 """
 
 
-def _check(result: int, what: str) -> None:
-    if result != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"{what}: {os.strerror(number)}")
-
-
-def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:
-    """Call mount(2). `kind` is the file system type, which is empty for a bind mount, and `data` holds its
-    options.
-    """
-    _check(
-        _libc.mount(source.encode(), target.encode(), kind.encode() or None, ctypes.c_ulong(flags), data.encode()),
-        f"mount {kind or 'bind'} {source} on {target}",
-    )
-
-
-def clone_mount_tree(source: str) -> int:
-    """Return a descriptor of a detached copy of the mounts at `source`, which keeps their propagation."""
-    flags = OPEN_TREE_CLONE | AT_RECURSIVE | os.O_CLOEXEC
-    tree: int = _libc.syscall(SYS_OPEN_TREE, AT_FDCWD, source.encode(), flags)
-    _check(min(tree, 0), f"open_tree {source}")
-    return tree
-
-
-def bind_mount(source: str, target: str, *, read_only: bool = False, tree: int | None = None) -> None:
-    """Bind-mount the directory or file `source` at `target`, creating the mount point.
-
-    If `tree` is given, it is a descriptor from `clone_mount_tree(source)`. That copy of the mounts is attached
-    instead, and the descriptor is closed.
-    """
-    if os.path.isdir(source):
-        os.makedirs(target, exist_ok=True)
-    elif not os.path.exists(target):
-        os.makedirs(os.path.dirname(target), exist_ok=True)
-        with open(target, "ab"):
-            pass
-    if tree is None:
-        try:
-            mount(source, target, flags=MS_BIND)
-        except OSError as error:
-            if error.errno != errno.EINVAL:
-                raise
-            # A user namespace may not separate a mount of the host from those below it.
-            mount(source, target, flags=MS_BIND | MS_REC)
-    else:
-        moved = _libc.syscall(SYS_MOVE_MOUNT, tree, b"", AT_FDCWD, target.encode(), MOVE_MOUNT_F_EMPTY_PATH)
-        _check(moved, f"move_mount {source} to {target}")
-        os.close(tree)
-    if read_only:
-        try:
-            mount("none", target, flags=MS_BIND | MS_REMOUNT | MS_RDONLY)
-        except PermissionError:
-            # Nor may it clear these flags.
-            kept = os.statvfs(target).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
-            mount("none", target, flags=MS_BIND | MS_REMOUNT | MS_RDONLY | kept)
-
-
 def enter_namespaces(spec: BootSpec) -> None:
     """Join the node's cgroups and its network namespace, if it has one, and create its other namespaces."""
     if spec["netns"]:
         fd = os.open(spec["netns"], os.O_RDONLY | os.O_CLOEXEC)
-        _check(_libc.setns(fd, CLONE_NEWNET), f"enter {spec['netns']}")
+        check_call(libc.setns(fd, CLONE_NEWNET), f"enter {spec['netns']}")
         os.close(fd)
     for folder in spec["cgroups"]:
         join_cgroup(folder)
     flags = CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP
-    _check(_libc.unshare(flags if spec["is_machine"] else flags | CLONE_NEWPID | CLONE_NEWIPC), "unshare")
+    check_call(libc.unshare(flags if spec["is_machine"] else flags | CLONE_NEWPID | CLONE_NEWIPC), "unshare")
     if spec["unified"]:
         # cgroup v2 cannot delegate controllers from a cgroup that has processes, so this process and the node's PID 1
         # move to a leaf. The namespace's root remains the node's cgroup.
@@ -157,101 +110,6 @@ def join_cgroup(group: str) -> None:
     """Move this process into a cgroup."""
     with open(f"{group}/cgroup.procs", "w", encoding="ascii") as file:
         file.write("0")
-
-
-def mount_overlay(lower: str, private_dir: str, target: str, *, rootless: bool = False, upper: str = "") -> None:
-    """Mount an overlay of `lower` at `target`, keeping its writes in `upper` or in `private_dir`. Raises OSError."""
-    upper, work = upper or f"{private_dir}/upper", f"{private_dir}/work"
-    if not os.path.isdir(upper):
-        found = os.stat(lower)
-        os.makedirs(upper)
-        if not rootless:  # The host's users do not exist in a user namespace.
-            os.chown(upper, found.st_uid, found.st_gid)
-        os.chmod(upper, stat.S_IMODE(found.st_mode))
-    os.makedirs(work, exist_ok=True)
-    lower, upper, work = (re.sub(r"([\\,:])", r"\\\1", path) for path in (lower, upper, work))
-    # Turn off the index, which would reject directories that the previous boot's processes still hold.
-    options = f"lowerdir={lower},upperdir={upper},workdir={work},index=off"
-    mount("overlay", target, "overlay", 0, options + (",userxattr" if rootless else ""))
-
-
-def mount_disk(path: str, private_dir: str, target: str) -> None:
-    """Mount an overlay of another host disk, falling back to a read-only bind mount."""
-    try:
-        mount_overlay(path, private_dir, target)
-    except OSError as error:
-        print(f"{path} is read-only in the node: {error}", flush=True)
-        bind_mount(path, target, read_only=True)
-
-
-def overlay_work_dir(writes_dir: str, path: str) -> str:
-    """Return the private directory for the overlay of the host's directory `path`."""
-    return f"{writes_dir}/disks/{path.strip('/').replace('%', '%25').replace('/', '%2F')}"
-
-
-def mount_host_root(spec: BootSpec, writes_dir: str, root: str) -> None:
-    """Mount overlays of the host's root file system and its other disks at `root`."""
-    mount_overlay("/", writes_dir, root)
-    for path in spec["disks"]:
-        if os.path.isdir(path):
-            mount_disk(path, overlay_work_dir(writes_dir, path), root + path)
-        elif path not in spec["files"]:
-            bind_mount(path, root + path, read_only=True)
-
-
-def mount_rootless_root(spec: BootSpec, writes_dir: str, root: str) -> None:
-    """Assemble the host's files at `root` in a user namespace, keeping the node's writes in `writes_dir`."""
-    upper = f"{writes_dir}/upper"
-    with open("/proc/self/mountinfo", "rb") as file:  # This script cannot import `argosy.files.mounts`.
-        points = {os.fsdecode(line.split()[4].decode("unicode_escape").encode("latin-1")) for line in file}
-    for path in (*OWN_DIRS, *spec["writable"], *(path for path, _ in spec["covers"])):
-        claim_path(upper, path, is_dir=True)
-    for path in spec["files"]:
-        claim_path(upper, path, is_dir=False)
-    for source, target, _ in spec["binds"]:
-        claim_path(upper, target, is_dir=os.path.isdir(source))
-    mount(upper, root, flags=MS_BIND)
-    pending = [f"/{name}" for name in os.listdir("/")]
-    while pending:
-        path = pending.pop()
-        if path in OWN_DIRS or path in spec["files"]:
-            continue
-        # As with root's nodes, a mount that is not a disk, such as a network file system, appears empty.
-        is_readable = (path not in points or path in spec["disks"]) and os.access(path, os.R_OK)
-        if is_readable and not os.path.islink(path) and os.path.isfile(path):
-            bind_mount(path, root + path, read_only=True)
-        elif path not in points and os.path.islink(path):
-            with contextlib.suppress(FileExistsError):
-                os.symlink(os.readlink(path), upper + path)
-        elif path in points - {*spec["disks"]} or os.path.isdir(path):
-            os.makedirs(upper + path, exist_ok=True)
-            if is_readable and any(point.startswith(f"{path}/") for point in points):
-                pending += [f"{path}/{name}" for name in os.listdir(path)]
-            elif is_readable:
-                try:
-                    mount_overlay(
-                        path, overlay_work_dir(writes_dir, path), root + path, rootless=True, upper=upper + path
-                    )
-                except OSError as error:
-                    print(f"{path} is read-only in the node: {error}", flush=True)
-                    bind_mount(path, root + path, read_only=True)
-
-
-def claim_path(upper: str, path: str, *, is_dir: bool) -> None:
-    """Create `path` in a rootless node's writable layer, so that it and its parents belong to the node's root.
-
-    Through the overlay, the node could not write to a file or directory of the host's root.
-    """
-    parent, name = os.path.split(os.path.normpath(path))
-    path = os.path.realpath(path) if is_dir else os.path.join(os.path.realpath(parent), name)
-    walked = ""
-    for part in (path if is_dir else os.path.dirname(path)).strip("/").split("/"):
-        walked += f"/{part}"
-        os.makedirs(upper + walked, exist_ok=True)
-        if os.path.isdir(walked) and not os.access(walked, os.R_OK | os.X_OK) and walked.count("/") > 1:
-            os.setxattr(upper + walked, "user.overlay.opaque", b"y")
-    if not is_dir and not os.path.lexists(upper + path):
-        os.mknod(upper + path, 0o644)
 
 
 def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
@@ -320,6 +178,8 @@ def build_root(spec: BootSpec) -> str:
     for link, target in (("/var/run", "/run"), ("/var/lock", "/run/lock")):
         if not os.path.lexists(root + link):
             os.symlink(target, root + link)
+    for link, target in spec.get("links", {}).items():
+        _make_link(root, link, target)
     for path, _ in spec.get("covers", ()):
         os.makedirs(root + resolve_in_root(root, path), exist_ok=True)
     mount_private_dirs(spec, writes_dir, root)
@@ -333,6 +193,17 @@ def build_root(spec: BootSpec) -> str:
         elif tree is not None:
             os.close(tree)
     return root
+
+
+def _make_link(root: str, link: str, target: str) -> None:
+    parent = root + resolve_in_root(root, os.path.dirname(link))
+    path = f"{parent}/{os.path.basename(link)}"
+    os.makedirs(parent, exist_ok=True)
+    if os.path.islink(path):
+        os.unlink(path)
+    elif os.path.exists(path):
+        os.rename(path, f"{path}.former")  # Earlier releases had a mount point there.
+    os.symlink(target, path)
 
 
 def resolve_in_root(root: str, path: str) -> str:
@@ -413,7 +284,7 @@ def mount_on_host_root(spec: BootSpec) -> None:
         os.close(fd)
     if spec["unified"]:
         # The kernel refuses to mount a file system on its own root. The machine keeps its mount, as ours is a slave.
-        _check(_libc.umount2(b"/sys/fs/cgroup", MNT_DETACH), "umount /sys/fs/cgroup")
+        check_call(libc.umount2(b"/sys/fs/cgroup", MNT_DETACH), "umount /sys/fs/cgroup")
     mount_cgroups("/sys/fs/cgroup", spec)
 
 
@@ -505,9 +376,9 @@ def switch_root(root: str) -> None:
     """Switch to `root` with pivot_root and detach the old root."""
     old = root + "/run/.old"  # On a tmpfs, so that it needs no disk space.
     os.mkdir(old)
-    _check(_libc.pivot_root(root.encode(), old.encode()), "pivot_root")
+    check_call(libc.pivot_root(root.encode(), old.encode()), "pivot_root")
     os.chdir("/")
-    _check(_libc.umount2(b"/run/.old", MNT_DETACH), "umount /run/.old")
+    check_call(libc.umount2(b"/run/.old", MNT_DETACH), "umount /run/.old")
     os.rmdir("/run/.old")
 
 
@@ -534,7 +405,7 @@ def become_init(spec: BootSpec) -> None:
     root = ""
     if spec["is_machine"]:
         # In the host's PID namespace, this process must be a subreaper to reap the node's orphans.
-        _check(_libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
+        check_call(libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
         mount_on_host_root(spec)
     else:
         root = build_root(spec)
@@ -544,7 +415,7 @@ def become_init(spec: BootSpec) -> None:
     # Shared propagation lets containers see the node's mounts.
     mount("none", "/", flags=MS_REC | MS_SHARED)
     name = spec["hostname"].encode()
-    _check(_libc.sethostname(name, len(name)), "sethostname")
+    check_call(libc.sethostname(name, len(name)), "sethostname")
 
 
 def main(path: str, *, execute: bool = True) -> list[str] | None:

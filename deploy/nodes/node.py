@@ -36,8 +36,8 @@ from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
-from argosy.deploy.nodes import containerd, disks, loop_devices
-from argosy.deploy.nodes.boot import OWN_DIRS
+from argosy.deploy.nodes import containerd, disks, hidden_dirs, loop_devices
+from argosy.deploy.nodes.host_files import OWN_DIRS, is_within
 from argosy.deploy.nodes.units import files as unit_files
 from argosy.deploy.spec import node_stop, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
@@ -79,21 +79,9 @@ def _list_host_disks() -> list[str]:
     """Return the mount points of the host's disks other than `/`, parents first."""
     points = {mount.point for mount in read_mounts() if mount.type in _DISK_KINDS}
     # An overlay of another node's disk would keep its file system alive after a power cut.
-    return sorted(path for path in points if path != "/" and not _masked(path) and not disks.is_own_disk(path))
-
-
-def hidden_python_dirs() -> list[str]:
-    """Return the directories of Python and Argosy that the node's own /var, /tmp or /run would hide.
-
-    A rootless node also cannot see below a directory that its user may not list, as /home is on some shared machines.
-    """
-    wanted = {IMPORT_ROOT, sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
-    spec = importlib.util.find_spec("uvloop")
-    if spec is not None and spec.origin:
-        # A virtual environment may hold symlinks to packages elsewhere.
-        wanted.add(os.path.dirname(os.path.dirname(os.path.realpath(spec.origin))))
-    unlisted = {path for path in wanted if not all(os.access(above, os.R_OK) for above in Path(path).parents)}
-    return sorted(path for path in wanted if _masked(path) or path in unlisted)
+    return sorted(
+        path for path in points if path != "/" and not is_within(path, OWN_DIRS) and not disks.is_own_disk(path)
+    )
 
 
 def compile_packages(root: str = IMPORT_ROOT) -> None:
@@ -110,10 +98,6 @@ def compile_packages(root: str = IMPORT_ROOT) -> None:
 
     for package in ("argosy", "argosy/node_agent"):  # a symlink in a checkout, which is not followed
         compileall.compile_dir(f"{root}/{package}", quiet=2)
-
-
-def _masked(path: str) -> bool:
-    return any(path == root or path.startswith(root + "/") for root in OWN_DIRS)
 
 
 @dataclass(frozen=True)
@@ -296,8 +280,9 @@ def build_boot_spec(
     found = cgroups.list_hierarchies()
     host_disks = _list_host_disks()
     folder = layout.node_dir(node.name)
-    hidden = hidden_python_dirs() if config.is_on_lan else []
-    binds: list[tuple[str, str, bool]] = [(path, path, False) for path in hidden]
+    homes = hidden_dirs.list_homes()
+    installation = hidden_dirs.find_installation(homes)
+    binds = [(path, path, False) for path in installation.paths if config.is_on_lan]
     binds.append((f"{folder}/pki", NODE_PKI_DIR, False))
     binds.append((f"{folder}/manifests", STATIC_POD_DIR, True))
     binds.append((f"{layout.log_dir}/{node.name}", NODE_LOG_DIR, True))
@@ -331,6 +316,8 @@ def build_boot_spec(
         "is_rootless": is_in_rootless_cluster(),
         "writable": [containerd.CNI_CONF_DIR, HOSTS_DIR, containerd.THIRD_PARTY_CNI_BIN_DIR, "/usr/local/bin"],
         "disks": host_disks,
+        "homes": homes,
+        "links": installation.links,
         "binds": binds,
         "propagation": {mount.target: mount.propagation for mount in node.mounts if mount.propagation != "None"},
         "covers": covers,

@@ -19,7 +19,7 @@ from argosy.base import syscalls, well_known
 from argosy.deploy.linux import cgroups, children
 from argosy.deploy.linux.locks import lock_directory
 from argosy.deploy.linux.netns import NETNS_DIR
-from argosy.deploy.nodes import boot
+from argosy.deploy.nodes import boot, mounting
 from argosy.deploy.rootless import scope, user_namespace
 from argosy.deploy.rootless.errors import RootlessError
 from argosy.deploy.spec import cluster, ownership
@@ -76,16 +76,18 @@ def create(layout: Layout) -> RootlessError | None:
     user_namespace.create_user_namespace()
     with user_namespace.explain_denial("a user namespace cannot mount file systems"):
         syscalls.check_libc_result(
-            syscalls.libc.unshare(boot.CLONE_NEWNS | (0 if no_cgroups else boot.CLONE_NEWCGROUP))
+            syscalls.libc.unshare(mounting.CLONE_NEWNS | (0 if no_cgroups else boot.CLONE_NEWCGROUP))
         )
         _mount_private_run()
         if os.path.isdir(NGINX_TEMP_DIR):
-            boot.mount("tmpfs", NGINX_TEMP_DIR, "tmpfs", boot.MS_NOSUID | boot.MS_NODEV, "mode=755")
+            mounting.mount("tmpfs", NGINX_TEMP_DIR, "tmpfs", mounting.MS_NOSUID | mounting.MS_NODEV, "mode=755")
             os.mkdir(Path(NGINX_TEMP_DIR, "tmp"))  # Fedora's nginx expects it.
         # The host's mounts cannot be removed, and the kernel refuses to mount cgroup2 directly on itself.
-        boot.mount("tmpfs", cgroups.CGROUP_ROOT, "tmpfs", boot.MS_RDONLY)
+        mounting.mount("tmpfs", cgroups.CGROUP_ROOT, "tmpfs", mounting.MS_RDONLY)
         if no_cgroups is None:
-            boot.mount("cgroup2", cgroups.CGROUP_ROOT, "cgroup2", boot.MS_NOSUID | boot.MS_NODEV | boot.MS_NOEXEC)
+            mounting.mount(
+                "cgroup2", cgroups.CGROUP_ROOT, "cgroup2", mounting.MS_NOSUID | mounting.MS_NODEV | mounting.MS_NOEXEC
+            )
             os.mkdir(leaf := f"{cgroups.CGROUP_ROOT}/{cgroups.LEAF_CGROUP}")
             boot.join_cgroup(leaf)
         Path(well_known.ROOTLESS_MARKER_FILE).write_bytes(os.fsencode(layout.state_dir))
@@ -94,9 +96,9 @@ def create(layout: Layout) -> RootlessError | None:
 
 def _mount_private_run() -> None:
     """Cover /run with a writable directory that has a symlink to each of the host's entries, as RootlessKit does."""
-    tree = boot.clone_mount_tree("/run")
-    boot.mount("tmpfs", "/run", "tmpfs", boot.MS_NOSUID | boot.MS_NODEV, "mode=755")
-    boot.bind_mount("/run", HOST_RUN_DIR, tree=tree)
+    tree = mounting.clone_mount_tree("/run")
+    mounting.mount("tmpfs", "/run", "tmpfs", mounting.MS_NOSUID | mounting.MS_NODEV, "mode=755")
+    mounting.bind_mount("/run", HOST_RUN_DIR, tree=tree)
     for name in os.listdir(HOST_RUN_DIR):
         if f"/run/{name}" not in _PRIVATE_IN_RUN:
             os.symlink(f"{HOST_RUN_DIR}/{name}", f"/run/{name}")

@@ -12,7 +12,7 @@ from typing import Final
 
 from argosy.base.well_known import STATE_ROOT
 from argosy.deploy.linux import netns
-from argosy.deploy.nodes import boot
+from argosy.deploy.nodes import mounting
 from argosy.deploy.rootless import namespaces, user_namespace
 from argosy.deploy.rootless.errors import RootlessError
 from argosy.deploy.spec.layout import Layout
@@ -35,7 +35,7 @@ def _try_overlay() -> None:
     with tempfile.TemporaryDirectory(prefix=".argosy-", dir=parent) as scratch:
         os.mkdir(lower := f"{scratch}/lower")
         try:
-            boot.mount_overlay(lower, scratch, lower, rootless=True)
+            mounting.mount_overlay(lower, scratch, lower, rootless=True)
         except OSError as error:
             raise RootlessError(
                 f"an overlay cannot be mounted in {parent} ({os.strerror(error.errno or 0)})",

@@ -228,16 +228,17 @@ class NodeVolumes:
             mounts.mount_read_only(files.type, files.source, path, files.options)
 
     async def wait_responsive(self, pod: JsonObject, container: JsonObject) -> None:
-        """Check that the filesystems behind the container's subPath mounts respond. Raises VolumeError if one fails
-        or times out.
-        """
+        """Check that the filesystems which `mounts` will touch respond. Raises VolumeError if one does not."""
+        host_paths = {volume["name"] for volume in meta.spec(pod).get("volumes") or [] if "hostPath" in volume}
         for entry in container.get("volumeMounts") or []:
             path = self._paths.get((meta.uid(pod), str(entry["name"])))
-            if path and (entry.get("subPath") or entry.get("subPathExpr")):
+            has_sub_path = entry.get("subPath") or entry.get("subPathExpr")
+            if path and (has_sub_path or entry["name"] in host_paths):
                 try:
                     await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, os.statvfs, path)  # No cache answers statvfs.
                 except OSError as error:
-                    message = f"failed to prepare subPath for volumeMount: {describe_error(error)}"
+                    step = "prepare subPath for" if has_sub_path else "check the hostPath of"
+                    message = f"failed to {step} volumeMount: {describe_error(error)}"
                     raise VolumeError(str(entry["name"]), message) from None
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
@@ -257,6 +258,10 @@ class NodeVolumes:
             relative = self._sub_path(entry, env)
             if relative:
                 host_path = self._expose(pod, container, name, index, base, relative, create=source != "image")
+            if source == "hostPath":
+                # The runtime would try to remount it for writing. runc 1.2 fails if the node's mount forbids that.
+                with contextlib.suppress(OSError):
+                    read_only = read_only or bool(os.statvfs(host_path).f_flag & os.ST_RDONLY)
             where = str(entry["mountPath"])
             if not where.startswith("/"):
                 where = posixpath.join("/", where)

@@ -16,7 +16,7 @@ from typing import Final
 from argosy.base.syscalls import check_libc_result, libc
 from argosy.base.well_known import STATE_ROOT
 from argosy.deploy.linux.netns import NETNS_DIR
-from argosy.deploy.nodes import boot
+from argosy.deploy.nodes import mounting
 from argosy.files import mounts
 
 _NSCD_DIR: Final = "/var/run/nscd"
@@ -25,11 +25,11 @@ _NSCD_DIR: Final = "/var/run/nscd"
 def use_cluster_dns(nameserver: str, domain: str, namespace: str) -> None:
     """Make this thread, and the threads and processes that it starts, resolve names as a pod does. Raises OSError."""
     inherited = [point for top in (STATE_ROOT, NETNS_DIR) for point in mounts.mounts_below(top)]
-    check_libc_result(libc.unshare(boot.CLONE_NEWNS), "unshare")
-    boot.mount("none", "/", flags=boot.MS_REC | boot.MS_SLAVE)
+    check_libc_result(libc.unshare(mounting.CLONE_NEWNS), "unshare")
+    mounting.mount("none", "/", flags=mounting.MS_REC | mounting.MS_SLAVE)
     # A copy of a node's disk would keep its file system alive after a power cut. Without root, copies are locked.
     for point in inherited:
-        libc.umount2(os.fsencode(point), boot.MNT_DETACH)
+        libc.umount2(os.fsencode(point), mounting.MNT_DETACH)
     search = f"{namespace}.svc.{domain} svc.{domain} {domain}"
     _cover("/etc/resolv.conf", f"nameserver {nameserver}\nsearch {search}\noptions ndots:5\n")
     # Desktops send `.local` to multicast DNS, and systemd-resolved and nscd would ask this machine's servers.
@@ -37,11 +37,11 @@ def use_cluster_dns(nameserver: str, domain: str, namespace: str) -> None:
         sources = Path("/etc/nsswitch.conf").read_text(encoding="utf-8", errors="replace")
         _cover("/etc/nsswitch.conf", re.sub(r"(?m)^\s*hosts:.*", "hosts: files dns", sources))
     if os.path.isdir(_NSCD_DIR):
-        boot.mount("tmpfs", _NSCD_DIR, "tmpfs")
+        mounting.mount("tmpfs", _NSCD_DIR, "tmpfs")
 
 
 def _cover(path: str, text: str) -> None:
     with tempfile.NamedTemporaryFile("w", encoding="utf-8", prefix="argosy-") as file:
         file.write(text)
         file.flush()
-        boot.mount(file.name, path, flags=boot.MS_BIND)
+        mounting.mount(file.name, path, flags=mounting.MS_BIND)

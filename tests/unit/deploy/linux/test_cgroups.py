@@ -34,7 +34,7 @@ def test_node_moves_to_an_init_cgroup_after_creating_its_namespace(
         return 0
 
     group.mkdir()
-    monkeypatch.setattr(boot, "_libc", SimpleNamespace(unshare=unshare))
+    monkeypatch.setattr(boot, "libc", SimpleNamespace(unshare=unshare))
     boot.enter_namespaces({"netns": "", "cgroups": [str(group)], "unified": True, "is_machine": False})
     assert namespaces == ["0"] and (group / "init/cgroup.procs").read_text() == "0"
 

@@ -30,6 +30,7 @@ for disk in spec["disks"]:
     os.makedirs(disk, exist_ok=True)
     boot.mount("tmpfs", disk, "tmpfs")
 open(disk + "/machines", "w").write("x")
+exec(spec.get("before", ""))
 root = boot.build_root(spec)
 """
 
@@ -41,10 +42,12 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def boot(folder: Path, then: str, binds: Sequence[tuple[str, str, bool]] = (), **files: str) -> str:
+def boot(
+    folder: Path, then: str, binds: Sequence[tuple[str, str, bool]] = (), more: dict | None = None, **files: str
+) -> str:
     """Set up a node's root in a new mount namespace, and run a script that sees it as `root`."""
     spec = {"folder": str(folder / "node"), "disks": ["/srv", DISK], "binds": binds, "files": files}
-    spec |= {"unified": False, "hierarchies": []}
+    spec |= {"unified": False, "hierarchies": [], **(more or {})}
     line = ["unshare", "--mount", sys.executable, "-c", SCRIPT + then, node.BOOT_SCRIPT, json.dumps(spec)]
     done = subprocess.run(line, capture_output=True, text=True, timeout=30, check=False)
     assert done.returncode == 0, done.stderr
@@ -96,6 +99,42 @@ def test_mounts_inside_kernel_file_systems_and_behind_links_are_visible(folder: 
     ).splitlines()
     assert (missing, os.path.exists(targets[-1])) == ("[]", False)
     assert skipped.startswith("cannot mount /srv at /proc")
+
+
+TRY_TO_WRITE = """
+for path in paths:
+    for flags in (boot.MS_BIND | 32, boot.MS_BIND | 32 | boot.MS_NOSUID | boot.MS_NODEV):  # 32 is MS_REMOUNT.
+        try:
+            boot.mount("none", root + path, flags=flags)
+        except OSError:
+            pass
+    print(os.listdir(root + path), os.access(root + path, os.W_OK))
+"""
+
+
+@pytest.mark.root
+def test_not_even_root_can_make_a_read_only_mount_writable(folder: Path) -> None:
+    (folder / "source/below").mkdir(parents=True)
+    before = f"boot.mount('tmpfs', '{folder}/source/below', 'tmpfs')"
+    binds = [(f"{folder}/source", "/plain", False), (f"{folder}/source", "/tree", False)]
+    more = {"before": before, "propagation": {"/tree": "HostToContainer"}}
+    shown = boot(folder, f"paths = ['/plain', '/tree', '/tree/below']{TRY_TO_WRITE}", binds, more)
+    assert shown.splitlines() == ["['below'] False", "['below'] False", "[] False"]
+
+
+@pytest.mark.root
+def test_homes_show_only_what_the_node_wrote_there(folder: Path) -> None:
+    """That includes writes from before they were hidden, and a mount of the root without its submounts."""
+    homes = ["/root", "/srv/people", DISK]
+    before = "os.mkdir('/srv/people', 0o750); open('/srv/people/key', 'w')"
+    boot(folder, f"for home in {homes}: open(root + home + '/own', 'w')", more={"before": before})
+    look = f"""
+os.mkdir(root + "/run/bare")
+boot.mount(root, root + "/run/bare", flags=boot.MS_BIND)
+print([os.listdir(root + home) for home in {[*homes, "/run/bare/root"]}], oct(os.stat(root + "/srv/people").st_mode))
+assert os.listdir(root + "/run/bare/var") == []
+"""
+    assert boot(folder, look, more={"before": before, "homes": homes}).strip() == f"{[['own']] * 4} 0o40750"
 
 
 def test_links_are_resolved_inside_the_root(tmp_path: Path) -> None:
