@@ -8,7 +8,6 @@ share the host's network. Unused plugins are disabled to save memory and startup
 from __future__ import annotations
 
 import os
-import shlex
 import tomllib
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -20,7 +19,7 @@ from argosy.deploy.config import loopback_registries, registry_hosts, registry_p
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images.builtin import PAUSE_IMAGE
 from argosy.deploy.linux import cgroups, programs, versions
-from argosy.deploy.nodes import oci_runtime
+from argosy.deploy.nodes import oci_runtime, runtime_wrappers
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import member_cidrs
@@ -30,8 +29,6 @@ from argosy.wire.loopback import is_loopback
 SOCKET_PATH: Final = "/run/containerd/containerd.sock"
 CRI_PLUGIN: Final = "io.containerd.grpc.v1.cri"
 CONFIG_PATH: Final = "/etc/containerd/config.toml"
-CRUN_WRAPPER_PATH: Final = "/etc/argosy/crun-without-cgroups"
-"""The script that runs crun in a node without cgroups, because containerd cannot pass it the flag for that."""
 CNI_CONF_DIR: Final = "/etc/cni/net.d"
 THIRD_PARTY_CNI_BIN_DIR: Final = "/opt/cni/bin"
 """The directory in which containerd finds CNI plugins, and in which DaemonSets install their own."""
@@ -201,9 +198,7 @@ def build_config_files(layout: Layout, config: ClusterConfig, mounts: Sequence[M
         folders = f"{loopback_registries.LOOPBACK_HOSTS_DIR}:{HOSTS_DIR}"
         folders += f":{loopback_registries.CACHE_HOSTS_DIR}" if config.image_cache else ""
         text = _patched(text, {"plugins": {CRI_PLUGIN: {"registry": {"config_path": folders}}}})
-    if cgroups.are_unavailable():
-        crun = shlex.quote(programs.find_program("crun") or "crun")
-        result[CRUN_WRAPPER_PATH] = f'#!/bin/sh\nexec {crun} --cgroup-manager=disabled "$@"\n'
+    result |= {runtime_wrappers.PATHS[name]: script for name, script in _runtime_scripts().items()}
     return {CONFIG_PATH: text, **result}
 
 
@@ -220,6 +215,11 @@ def registry_files(saved: Mapping[str, Any], config: ClusterConfig) -> dict[str,
     return result
 
 
+def _runtime_scripts() -> dict[str, str]:
+    version = versions.program_version(containerd_path()) or ()
+    return runtime_wrappers.build_scripts(version, has_cgroups=not cgroups.are_unavailable())
+
+
 def _config(config_: ClusterConfig, mounts: Sequence[Mount]) -> str:
     is_hidden = config_.has_builtin_cni and any(map(_hides_builtin_plugins, mounts))
     text = render_config(
@@ -232,8 +232,7 @@ def _config(config_: ClusterConfig, mounts: Sequence[Mount]) -> str:
     if is_in_rootless_cluster():
         # Only the host's root can load AppArmor profiles.
         text = _patched(text, {"plugins": {CRI_PLUGIN: {"disable_apparmor": True}}})
-    if cgroups.are_unavailable():
-        runtimes = {"crun": {"options": {"BinaryName": CRUN_WRAPPER_PATH}}}
+    if runtimes := {name: {"options": {"BinaryName": runtime_wrappers.PATHS[name]}} for name in _runtime_scripts()}:
         text = _patched(text, {"plugins": {CRI_PLUGIN: {"containerd": {"runtimes": runtimes}}}})
     for patch in config_.containerd:
         text = _patched(text, tomllib.loads(patch))

@@ -72,6 +72,21 @@ def test_logs_are_where_collectors_expect_them(cluster: Cluster, space: str) -> 
     cluster.eventually(lambda: run_on_node(cluster, "sh", "-c", read), equals="stdout F collected\n" * 2)
 
 
+def test_a_burst_of_lines_before_the_exit_is_logged_whole(cluster: Cluster, space: str) -> None:
+    scripts = {"out": "seq 20000", "err": "seq 20000 >&2", "terminal": "seq 20000"}
+    containers = [
+        {"name": name, "image": "busybox:1.35", "command": ["sh", "-c", script], "tty": name == "terminal"}
+        for name, script in scripts.items()
+    ]
+    spec = {"nodeName": NODE, "restartPolicy": "Never", "containers": containers}
+    cluster.apply(
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "burst", "namespace": space}, "spec": spec}
+    )
+    cluster.wait("pod/burst", "jsonpath={.status.phase}=Succeeded", "-n", space)
+    for name in scripts:
+        assert cluster.kubectl("logs", "-n", space, "burst", "-c", name, "--tail=1").strip() == "20000", name
+
+
 def test_a_large_log_is_rotated_without_losing_lines(cluster: Cluster, space: str) -> None:
     script = 'yes "$(printf %01000d 0)" | head -n 11000; exec sleep 1d'
     container = {"name": "main", "image": "busybox:1.35", "command": ["sh", "-c", script]}
