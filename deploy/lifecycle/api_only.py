@@ -20,7 +20,7 @@ from argosy.deploy.lifecycle.crash_safety import losses, transitions
 from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.machine import preflight
-from argosy.deploy.spec import cluster, run_directory
+from argosy.deploy.spec import cluster, log_directory, run_directory
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
@@ -57,8 +57,8 @@ class PendingControlPlane:
         self._is_released = False
         self._link, theirs = socket.socketpair()
         cleanup.delete_stale_logs(layout)
-        for folder in (layout.state_dir, layout.log_dir):
-            os.makedirs(folder, mode=0o700, exist_ok=True)
+        os.makedirs(layout.state_dir, mode=0o700, exist_ok=True)
+        log_directory.create_log_dir(layout)
         run_directory.create_run_dir(layout)
         flags = ["--name", layout.name, "--log-file", layout.log_file(PROCESS_NAME)]
         with theirs, open(layout.error_log_file(PROCESS_NAME), "ab") as output:

@@ -16,7 +16,7 @@ from argosy.deploy.lifecycle import control_socket, systemd
 from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.linux import children, locks, time_limits
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec import cluster, node_stop, run_directory
+from argosy.deploy.spec import cluster, log_directory, node_stop, run_directory
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.cluster import require_config as require_config
 from argosy.deploy.spec.layout import Layout
@@ -133,7 +133,7 @@ def write_cluster_files(config: ClusterConfig, layout: Layout) -> None:
     create_state_dir(layout)
     cleanup.delete_stale_logs(layout)
     run_directory.create_run_dir(layout)
-    os.makedirs(layout.log_dir, mode=0o755, exist_ok=True)
+    log_directory.create_log_dir(layout)
     cluster.save_config(config, layout)
     certificates.ensure_certificates(layout, config, build_topology(layout, config), real_host())
     local_registry.write_registry_config(layout, config)
@@ -145,7 +145,7 @@ def start_supervisor(layout: Layout, prestarted: PrestartedSupervisor | None = N
 
     Raises LaunchError with the tail of its log.
     """
-    os.makedirs(layout.log_dir, exist_ok=True)
+    log_directory.create_log_dir(layout)
     line = [
         sys.executable,
         "-m",

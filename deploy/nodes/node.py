@@ -36,10 +36,10 @@ from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
-from argosy.deploy.nodes import containerd, disks, hidden_dirs, loop_devices
+from argosy.deploy.nodes import containerd, disks, hidden_dirs, loop_devices, runtime_wrappers
 from argosy.deploy.nodes.host_files import OWN_DIRS, is_within
 from argosy.deploy.nodes.units import files as unit_files
-from argosy.deploy.spec import node_stop, replaced_components
+from argosy.deploy.spec import log_directory, node_stop, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
 from argosy.deploy.spec.topology import NodeLocation, Topology, load_balancer_pools
@@ -325,7 +325,7 @@ def build_boot_spec(
         "editable": copies,
         "optional": list(optional),
         "private": [*private, *optional, SERVICES_FILE],  # a proxy's address may hold a password
-        "executable": [containerd.CRUN_WRAPPER_PATH, CRICTL_PATH, *unit_files.PROGRAM_MODULES],
+        "executable": [*runtime_wrappers.PATHS.values(), CRICTL_PATH, *unit_files.PROGRAM_MODULES],
         "init": [sys.executable, "-s", "-S", "-P", "-m", "argosy.node_agent.init", SERVICES_FILE],
         "environment": {
             "PATH": programs.SYSTEM_PATH,
@@ -380,6 +380,7 @@ def start_node(
 ) -> int:
     """Boot a node whose network and certificates exist, and return its PID 1's host PID. Raises BootError."""
     folder = layout.node_dir(node.name)
+    log_directory.create_log_dir(layout)  # The user may have deleted it.
     os.makedirs(f"{layout.log_dir}/{node.name}", mode=0o755, exist_ok=True)
     os.makedirs(f"{folder}/manifests", mode=0o700, exist_ok=True)
     group = layout.node_cgroup(node.name)

@@ -1,4 +1,4 @@
-"""Keeps the logs of a removed cluster until its name is used again, and then deletes them and nothing else."""
+"""Keeps a cluster's logs private to its owner, and keeps them after its removal until its name is used again."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from argosy.base.well_known import LOGS_ROOT
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file, mounts
 
@@ -19,6 +20,17 @@ AUDIT_LOG_PATTERN: Final = re.compile(r"-audit\.log(\.\d+)?$|-audit-")
 MAX_REDACTED_BYTES: Final = 256 << 20
 """Far more than the size at which logs are rotated."""
 _OWN_FILE: Final = re.compile(r".+\.(log|err)(\.\d+)?(\.gz)?(\.tmp)?|pytest\.(lock|new)")
+
+
+def create_log_dir(layout: Layout) -> None:
+    """Create the log directory unless it exists, and close it to other users, as logs hold tokens. Raises OSError."""
+    os.makedirs(layout.log_dir, mode=0o700, exist_ok=True)
+    with contextlib.suppress(PermissionError):  # A directory that Docker shares with a Mac has fixed modes.
+        os.chmod(layout.log_dir, 0o700)
+        # This covers the clusters of earlier releases. A link or a mount may lead to a directory that others need.
+        parent = os.path.dirname(layout.log_dir)
+        if parent == LOGS_ROOT and not os.path.islink(parent) and not os.path.ismount(parent):
+            os.chmod(parent, 0o700)
 
 
 def mark_removed(layout: Layout) -> None:
