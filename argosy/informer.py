@@ -35,6 +35,7 @@ from argosy.sdk.listing.cache import by_label as by_label
 from argosy.sdk.listing.cache import by_namespace as by_namespace
 from argosy.sdk.listing.cache import by_owner_uid as by_owner_uid
 from argosy.sdk.listing.selection import Selection, field_selector, label_selector
+from argosy.sdk.writing.partial_objects import reduce_to_metadata
 from argosy.tasks import background
 from argosy.tasks.slices import SLICE_ITEMS, consume_in_slices
 
@@ -477,7 +478,7 @@ class InformerFactory:
         found = self._informers.get(key)
         if found is None:
             source = self._client.resource(group, version, plural).metadata_only()
-            found = self._informers[key] = Informer(source, self._host, transform=meta.outline)
+            found = self._informers[key] = Informer(source, self._host, transform=reduce_to_metadata)
             if self._started:
                 self._start(key)
         self._users[found] += 1

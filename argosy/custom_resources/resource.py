@@ -10,6 +10,7 @@ from argosy.custom_resources.definition import OPTIONS, Definition, define
 from argosy.custom_resources.model import Model, ModelMeta
 from argosy.custom_resources.objects import CustomObjects, SyncCustomObjects
 from argosy.objects.types import JsonObject
+from argosy.sdk.writing import partial_objects
 
 if TYPE_CHECKING:
     from argosy.sdk.resource import Resource
@@ -112,7 +113,14 @@ class CustomResource(Model, metaclass=_CustomResourceMeta):
     def to_dict(self, *, defaults: bool = True) -> JsonObject:
         """Return this object as a manifest, with its apiVersion and kind. See `Model.to_dict`."""
         definition = _definition_of(type(self))
-        return {"apiVersion": definition.api_version, "kind": definition.kind, **super().to_dict(defaults=defaults)}
+        # In an object that was read without its spec, the defaults would overwrite the stored values.
+        is_partial = partial_objects.MARK in self.metadata
+        fields = super().to_dict(defaults=defaults and not is_partial)
+        if is_partial and (changed := fields.keys() - {"apiVersion", "kind", "metadata"}):
+            raise ValueError(
+                f"{self.name} was read with only its metadata; get it before you change its {min(changed)}"
+            )
+        return {"apiVersion": definition.api_version, "kind": definition.kind, **fields}
 
 
 def crds(classes: Iterable[type[CustomResource]]) -> list[JsonObject]:

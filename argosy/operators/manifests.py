@@ -46,8 +46,8 @@ def render(
     declared.webhooks.check()
     watched = watch_namespaces or declared.namespaces
     endpoint = configurations.Endpoint(f"{name}-webhook" if declared.webhooks else "", own["namespace"])
+    _require_crd_owners(declared)
     crds = custom_resources.crds(declared.own_models())
-    _warn_about_crds(declared)
     scopes = _find_unstated_scopes(declared, own["namespace"]) if watched else {}
     for crd in crds:
         if meta.name(crd) in declared.webhooks.converted():
@@ -79,14 +79,16 @@ def render(
     return [meta.copy_object(obj) for obj in objects]
 
 
-def _warn_about_crds(declared: Declaration) -> None:
-    for model in declared.own_models():
-        if model.definition.owns_crd is None and model not in (declared.crds or ()):
-            warnings.warn(
-                f"{model.__name__} does not say who owns the CRD {model.definition.name}. Applying these manifests "
-                "replaces that CRD, and its objects lose the fields that the class lacks. Add the class argument "
-                "owns_crd=True if the CRD is yours, or owns_crd=False if it belongs to other software.",
-                stacklevel=4,
+def _require_crd_owners(declared: Declaration) -> None:
+    """Raise ValueError if the manifests would have a CRD that nothing declares to be the operator's."""
+    models = declared.own_models()
+    owned = {each.definition.name for each in models if each.definition.owns_crd or each in (declared.crds or ())}
+    for model in models:
+        if model.definition.name not in owned:
+            raise ValueError(
+                f"{model.__name__} does not say who owns the CRD {model.definition.name}. These manifests would "
+                "replace that CRD, and its objects would lose the fields that the class lacks. Add the class "
+                "argument owns_crd=True if the CRD is yours, or owns_crd=False if it belongs to other software."
             )
 
 

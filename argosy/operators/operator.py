@@ -135,7 +135,8 @@ class Operator:
     ) -> list[JsonObject]:
         """Return the objects that install the operator, as `argosy operator manifests` prints them.
 
-        `image` defaults to `NAME:dev`, and `namespace` to `NAME-system`.
+        `image` defaults to `NAME:dev`, and `namespace` to `NAME-system`. Raises ValueError if a class whose CRD
+        would be installed does not set `owns_crd`.
         """
         return manifests.render(self._declared, image, namespace, replicas, watch_namespaces)
 

@@ -194,19 +194,21 @@ class DeleteObjectRequest(_message.Message):
     def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., options_json: _Optional[bytes] = ...) -> None: ...
 
 class DeleteRequest(_message.Message):
-    __slots__ = ("target", "options_json", "label_selector", "field_selector", "limit")
+    __slots__ = ("target", "options_json", "label_selector", "field_selector", "limit", "all_objects")
     TARGET_FIELD_NUMBER: _ClassVar[int]
     OPTIONS_JSON_FIELD_NUMBER: _ClassVar[int]
     LABEL_SELECTOR_FIELD_NUMBER: _ClassVar[int]
     FIELD_SELECTOR_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     CONTINUE_FIELD_NUMBER: _ClassVar[int]
+    ALL_OBJECTS_FIELD_NUMBER: _ClassVar[int]
     target: Target
     options_json: bytes
     label_selector: str
     field_selector: str
     limit: int
-    def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., options_json: _Optional[bytes] = ..., label_selector: _Optional[str] = ..., field_selector: _Optional[str] = ..., limit: _Optional[int] = ..., **kwargs) -> None: ...
+    all_objects: bool
+    def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., options_json: _Optional[bytes] = ..., label_selector: _Optional[str] = ..., field_selector: _Optional[str] = ..., limit: _Optional[int] = ..., all_objects: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class LogRequest(_message.Message):
     __slots__ = ("target", "options_json")

@@ -81,7 +81,8 @@ class Resource:
         """Return a handle whose lists and watches contain only apiVersion, kind and metadata, without managedFields.
 
         Annotations, which can hold a copy of the whole object, are included only with `annotations`. An aggregated
-        API may still return whole objects. `update` reads what such an object lacks, so `patch` is cheaper.
+        API may still return whole objects. `update` reads what such an object lacks, so `patch` is cheaper. It
+        recognizes the object by the field `metadata.argosyOmitted`, which is never sent.
         """
         handle = Resource(
             self._client, self.group, self.version, self.plural, metadata_only=not annotations, lean=annotations
@@ -150,7 +151,7 @@ class Resource:
             kind = obj.get("kind") or await self._client.kind_of(self.group, self.version, self.plural)
             api_version = obj.get("apiVersion") or f"{self.group}/{self.version}".lstrip("/")
             obj = {**obj, "apiVersion": api_version, "kind": kind} if kind else obj
-        return encode_json(obj)
+        return encode_json(partial_objects.without_mark(obj))
 
     def _object(self, response: Response) -> JsonObject:
         if not isinstance(response, bytes):
@@ -487,6 +488,9 @@ class Resource:
     ) -> JsonObject:
         """Patch an object and return the result. The default `type` is a JSON merge patch."""
         is_apply = type is PatchType.APPLY
+        if is_apply and isinstance(patch, dict) and partial_objects.omitted_from(patch):
+            await self._check_partial_apply(name, namespace, patch, field_manager)
+        patch = partial_objects.without_mark(patch)
         request = pb.PatchRequest(
             target=await self._object_target(name, namespace, subresource),
             type=type.value,
@@ -495,6 +499,15 @@ class Resource:
             force=force,
         )
         return await self._write("Patch", request.SerializeToString())
+
+    async def _check_partial_apply(self, name: str, namespace: str, partial: JsonObject, field_manager: str) -> None:
+        try:
+            stored = await self.get(name, namespace=namespace)
+        except errors.ApiError as error:
+            if error.code != 404:  # A new object may have borrowed the metadata.
+                raise
+        else:
+            partial_objects.check_apply(partial, stored, field_manager or self._client.write_options().field_manager)
 
     async def apply(
         self,
@@ -510,9 +523,6 @@ class Resource:
         Fields that this field manager set earlier and now omits are removed. Raises ApiError 409 if another manager
         owns a field with a different value, unless `force` is set. The object's managedFields are not sent.
         """
-        if partial_objects.omitted_from(obj):
-            stored = await self.get(meta.name(obj), namespace=meta.namespace(obj))
-            partial_objects.check_apply(obj, stored, field_manager or self._client.write_options().field_manager)
         return await self.patch(
             meta.metadata(obj).get("name", ""),
             meta.without_managed_fields(obj),
@@ -573,6 +583,7 @@ class Resource:
             label_selector=labels,
             field_selector=fields,
             limit=limit,
+            all_objects=True,
             **{"continue": continue_},
         )
         return await self._write("Delete", request.SerializeToString())

@@ -1,57 +1,64 @@
 """Recognizes the objects of metadata-only lists and watches, so that writing one does not erase what it lacks.
 
 client-go gives them another kind. Here they are plain dictionaries that look like an object which was emptied on
-purpose. So their mark is the identity of their apiVersion string, which survives every copy except serialization.
+purpose. So they carry a mark in their metadata, which survives copies, serialization and conversion to a class.
 """
 
 from __future__ import annotations
 
 import enum
-import functools
-from typing import Final
+from typing import Any, Final
 
 from argosy.objects import errors, meta
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
 
 _KEYS: Final = frozenset({"apiVersion", "kind", "metadata"})
-MAX_MARKS: Final = 4096
+MARK: Final = "argosyOmitted"
 
 
 class Omitted(enum.Enum):
-    """What a partial object lacks."""
+    """What a partial object lacks. The value is that of its mark."""
 
-    BODY = enum.auto()
-    BODY_AND_ANNOTATIONS = enum.auto()
-
-
-@functools.lru_cache(MAX_MARKS)
-def _mark_for(api_version: str, _has_annotations: bool) -> str:
-    return "".join(list(api_version))  # This is an equal string, but a new object.
+    BODY = "body"
+    BODY_AND_ANNOTATIONS = "body,annotations"
 
 
 def mark(objects: list[JsonObject], *, has_annotations: bool) -> None:
-    """Mark these objects as partial, except for the whole ones that an aggregated API may return."""
+    """Mark these objects as partial, except for bookmarks and the whole ones that an aggregated API may return."""
+    omitted = (Omitted.BODY if has_annotations else Omitted.BODY_AND_ANNOTATIONS).value
     for obj in objects:
-        if obj.keys() == _KEYS:
-            obj["apiVersion"] = _mark_for(obj["apiVersion"], has_annotations)
+        if obj.keys() == _KEYS and meta.uid(obj):
+            obj["metadata"] = {**obj["metadata"], MARK: omitted}
+
+
+def reduce_to_metadata(obj: JsonObject) -> JsonObject:
+    """Return an object as a metadata-only list has it."""
+    mark([partial := meta.outline(obj)], has_annotations=False)
+    return partial
 
 
 def omitted_from(obj: JsonObject) -> Omitted | None:
-    """Return what a partial object lacks, or None for any other, even one that borrowed its type and name."""
-    version = obj.get("apiVersion")
-    if not isinstance(version, str) or len(version) < 2 or not meta.uid(obj):  # Python shares shorter strings.
-        return None
-    if version is _mark_for(version, True):
-        return Omitted.BODY
-    return Omitted.BODY_AND_ANNOTATIONS if version is _mark_for(version, False) else None
+    """Return what a partial object lacks, or None for any other."""
+    return Omitted(value) if (value := meta.metadata(obj).get(MARK)) else None
+
+
+def without_mark(obj: Any) -> Any:
+    """Return a request's body without the mark, which is an unknown field to the API server."""
+    if not isinstance(obj, dict) or MARK not in meta.metadata(obj):
+        return obj
+    return {**obj, "metadata": {key: value for key, value in obj["metadata"].items() if key != MARK}}
 
 
 def complete(partial: JsonObject, stored: JsonObject) -> JsonObject:
-    """Return a partial object with what it lacks taken from the stored one. Its own resourceVersion still counts."""
+    """Return a partial object with what it lacks taken from the stored one. Its own resourceVersion still counts.
+
+    Other fields that were added to it are merged, because whoever added them has not seen the stored ones.
+    """
     metadata = {"resourceVersion": meta.resource_version(stored), **meta.metadata(partial)}
     if omitted_from(partial) is Omitted.BODY_AND_ANNOTATIONS:
         metadata["annotations"] = {**meta.annotations(stored), **meta.annotations(partial)}
-    return {**stored, **partial, "metadata": metadata}
+    return {**apply_merge_patch(stored, partial), "metadata": metadata}
 
 
 def check_apply(partial: JsonObject, stored: JsonObject, field_manager: str) -> None:

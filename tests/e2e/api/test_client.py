@@ -30,6 +30,7 @@ from argosy import (
 )
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.informer import InformerFactory
+from argosy.sdk.writing.partial_objects import reduce_to_metadata, without_mark
 from tests.e2e.balanced import UPSTREAM, BalancedCluster
 from tests.scene import Body, scene
 
@@ -157,7 +158,7 @@ async def test_lists_have_typed_items_pages_and_reduced_forms(client: Client) ->
     assert (first.items, rest.items) == (created[:2], created[2:])
     assert (await maps.list(**selected, fields="metadata.name=list-1")).items == [created[1]]
     assert (await maps.lean().list(**selected)).items == [meta.without_managed_fields(obj) for obj in created]
-    assert (await maps.outlines().list(**selected)).items == [meta.outline(obj) for obj in created]
+    assert (await maps.outlines().list(**selected)).items == [reduce_to_metadata(obj) for obj in created]
     assert (await maps.apply(created[0]))["data"] == {"a": "b"}
     await maps.delete_collection(labels={"test": "list"})
     assert (await maps.list(**selected)).items == []
@@ -176,7 +177,7 @@ async def test_watches_report_every_change_in_order(client: Client) -> None:
         (maps.metadata_only(annotations=True).lean(), functools.partial(meta.outline, annotations=True)),
     )
     for handle, reduce in forms:
-        assert (await handle.list(**selected)).items == [reduce(changed)]
+        assert [*map(without_mark, (await handle.list(**selected)).items)] == [reduce(changed)]
     async with contextlib.aclosing(maps.watch(**selected, initial_events=True)) as events:
         assert [(await anext(events)).type for _ in range(2)] == [EventType.ADDED, EventType.BOOKMARK]
     await maps.delete("watched")
@@ -184,7 +185,7 @@ async def test_watches_report_every_change_in_order(client: Client) -> None:
         async with contextlib.aclosing(handle.watch(**selected, resource_version=version)) as events:
             seen = [await anext(events) for _ in range(3)]
         assert [event.type.name for event in seen] == ["ADDED", "MODIFIED", "DELETED"]
-        assert [event.object for event in seen[:2]] == [reduce(created), reduce(changed)]
+        assert [without_mark(event.object) for event in seen[:2]] == [reduce(created), reduce(changed)]
 
 
 @scene("server.run")

@@ -34,7 +34,11 @@ from argosy.control_plane.apiserver.edges.rpc.audit import (
 from argosy.control_plane.apiserver.edges.rpc.callers import Callers
 from argosy.control_plane.apiserver.edges.rpc.raw import ConnectToRest, RawRequests
 from argosy.control_plane.apiserver.edges.rpc.status import ErrorWithWarnings, parse_request, to_rpc_error
-from argosy.control_plane.apiserver.edges.rpc.targets import validate_object_target, validate_target
+from argosy.control_plane.apiserver.edges.rpc.targets import (
+    validate_deletion,
+    validate_object_target,
+    validate_target,
+)
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.pipeline.verbs.list_options import encode_continue_token
@@ -356,7 +360,9 @@ class GrpcApi:
         return await self._object(request)
 
     async def _delete(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        return await self._delete_target(parse_request(pb.DeleteRequest, body), user, record)
+        message = parse_request(pb.DeleteRequest, body)
+        validate_deletion(message, _user_agent.get())
+        return await self._delete_target(message, user, record)
 
     async def _delete_object(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
         message = parse_request(pb.DeleteObjectRequest, body)

@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+import re
+from typing import Final
+
 from argosy.objects import errors, names
 from argosy.pb import api_pb2 as pb
+
+_SDK_OPTIONS: Final = b'{"apiVersion":"v1","kind":"DeleteOptions"'
+_OTHER_LIBRARY: Final = re.compile(r"\bgrpc-(?!python-asyncio/|python/|c/)")
 
 
 def validate_target(target: pb.Target) -> None:
@@ -20,3 +26,23 @@ def validate_object_target(target: pb.Target) -> None:
     if target.subresource:
         raise errors.bad_request(f"invalid subresource {target.subresource!r}: the target must be the object itself")
     validate_target(target)
+
+
+def validate_deletion(message: pb.DeleteRequest, user_agent: str) -> None:
+    """Raise ApiError 400 if a whole collection would be deleted only because the name was left out.
+
+    Protobuf cannot tell an undefined name from an empty one.
+    """
+    if (
+        message.target.name
+        or message.all_objects
+        or (message.label_selector + message.field_selector).strip(" ,\t\n")
+    ):
+        return
+    # The SDK of 0.7.0 lacks `all_objects`, and its namespace controller runs beside this server during an upgrade.
+    # It omits a name only in `delete_collection`, and always encodes its options in this way.
+    if message.options_json.startswith(_SDK_OPTIONS) and not _OTHER_LIBRARY.search(user_agent):
+        return
+    raise errors.bad_request(
+        "the target has no name: set target.name, a selector, or all_objects to delete the whole collection"
+    )

@@ -35,8 +35,8 @@ def installed(resource: type, *watches: type, crds: list | None = None) -> list[
 def test_a_class_says_whether_its_crd_is_installed() -> None:
     assert installed(Theirs, Ours, Unsaid) == ["Ours"]
     assert installed(Ours, crds=[Unsaid]) == ["Unsaid"]
-    with pytest.warns(UserWarning, match="Unsaid does not say who owns the CRD unsaids.their.test"):
-        assert installed(Unsaid, Theirs) == ["Unsaid"]
+    with pytest.raises(ValueError, match=r"Unsaid does not say who owns the CRD unsaids\.their\.test"):
+        installed(Unsaid, Theirs)
 
 
 def test_the_crd_of_other_software_cannot_be_generated() -> None:
@@ -117,13 +117,11 @@ def test_the_versions_of_a_resource_must_agree_on_who_owns_it() -> None:
 def test_a_warning_points_at_the_call_for_manifests_and_says_where_access_is_allowed(monkeypatch) -> None:
     monkeypatch.setattr(manifests, "_discover_scopes", lambda _: {"wides.a.test": False, "narrows.a.test": True})
     watches = ("wides.v1.a.test", "narrows.v1.a.test", "others.v1.a.test")
-    operator = Operator(
-        "op", [type("Things", (Base,), {"resource": Unsaid, "watches": watches})], namespaces=["shop"]
-    )
+    operator = Operator("op", [type("Things", (Base,), {"resource": Ours, "watches": watches})], namespaces=["shop"])
     with pytest.warns(UserWarning) as caught:
         operator.manifests()
     assert {each.filename for each in caught} == {__file__}
-    assert [str(each.message).partition(".test ")[2].partition(". ")[0] for each in caught[1:]] == [
+    assert [str(each.message).partition(".test ")[2].partition(". ")[0] for each in caught] == [
         "was read from the current cluster, so these manifests allow it cluster-wide",
         "was read from the current cluster, so these manifests allow it only in the watched namespaces",
         "is unknown, so these manifests allow it only in the watched namespaces",

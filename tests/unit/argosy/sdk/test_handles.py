@@ -69,7 +69,7 @@ def test_a_sync_handle_omits_annotations_by_default() -> None:
     assert partial_objects.omitted_from(listed) is partial_objects.Omitted.BODY_AND_ANNOTATIONS
 
 
-@pytest.mark.parametrize("change", [{"spec": {}}, {"apiVersion": "v"}, {"metadata": {"name": "a"}}])
+@pytest.mark.parametrize("change", [{"spec": {}}, {"metadata": {"name": "a"}}])
 def test_a_whole_or_new_object_is_never_taken_for_a_partial_one(change: dict) -> None:
     obj = PARTIAL | change
     partial_objects.mark([obj], has_annotations=False)

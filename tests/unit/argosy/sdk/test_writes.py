@@ -1,14 +1,16 @@
 """A write does not silently lose what its caller did not mean to remove."""
 
-import copy
+import json
 import math
 from datetime import UTC, datetime
 
+import msgspec
 import orjson
 import pytest
 import yaml
 
-from argosy import ApiError, Client, PatchType, meta
+from argosy import ApiError, Client, CustomResource, Model, PatchType, meta
+from argosy.sdk.writing import partial_objects
 from argosy.sdk.writing.encoding import encode_json
 from tests.e2e.operators.widgets import Widget, config_map
 from tests.unit.argosy.sdk.kubeconfigs import kubeconfig, write
@@ -26,9 +28,11 @@ def test_writing_a_metadata_only_object_erases_nothing(with_api) -> None:
         (listed,) = (await maps.metadata_only().list(fields="metadata.name=a")).items
         with pytest.raises(ApiError, match="has only its metadata"):
             await maps.apply(listed)
+        with pytest.raises(ApiError, match="has only its metadata"):
+            await maps.patch("a", listed, namespace="default", type=PatchType.APPLY)
         assert (await maps.apply(listed, field_manager="labeler", dry_run=True))["data"] == whole["data"]
         listed["metadata"]["annotations"] = {"new": "1"}
-        stored = await maps.update(copy.deepcopy(listed))
+        stored = await maps.update(json.loads(json.dumps(listed)), field_validation="Strict")
         assert (stored.get("data"), meta.annotations(stored)) == (whole["data"], {"note": "kept", "new": "1"})
         with pytest.raises(ApiError, match="has been modified"):
             await maps.update(listed)
@@ -38,11 +42,32 @@ def test_writing_a_metadata_only_object_erases_nothing(with_api) -> None:
         stored = await maps.update(meta.copy_object(watched))
         assert (stored.get("data"), meta.annotations(stored)) == (whole["data"], {"new": "1"})
 
+        (extended,) = (await maps.metadata_only().list(fields="metadata.name=a")).items
+        assert (await maps.update(extended | {"data": {"more": "1"}}))["data"] == whole["data"] | {"more": "1"}
+
         (emptied,) = (await maps.lean().list(fields="metadata.name=a")).items
         del emptied["data"]
         assert "data" not in await maps.update(emptied)
 
     with_api(check)
+
+
+class DialSpec(Model):
+    level: int = 1
+    label: str = ""
+
+
+class Dial(CustomResource, group="writes.test", version="v1", owns_crd=True):
+    spec: DialSpec = msgspec.field(default_factory=DialSpec)
+
+
+def test_a_metadata_only_object_gets_no_defaults_from_a_class() -> None:
+    stored = Dial(metadata={"name": "a", "uid": "1"}, spec=DialSpec(level=7, label="old")).to_dict()
+    dial = Dial.from_dict(partial_objects.reduce_to_metadata(stored))
+    assert partial_objects.complete(dial.to_dict(), stored)["spec"] == {"level": 7, "label": "old"}
+    dial.spec.label = "new"
+    with pytest.raises(ValueError, match="only its metadata; get it before you change its spec"):
+        dial.to_dict()
 
 
 def test_a_number_that_is_not_finite_is_not_sent_as_null(with_api) -> None:

@@ -11,6 +11,7 @@ from aiohttp import web
 from argosy import ApiError, ApiWarning, SyncClient, real_host
 from argosy.sdk.config import credentials
 from argosy.sdk.transport import http_rules
+from argosy.sdk.writing.partial_objects import reduce_to_metadata
 from argosy.wire.pki import CertificateAuthority
 from tests.scene import scene
 from tests.unit.argosy.sdk.transport.scripted_server import ScriptedServer, broken_after, disconnect, pod, pod_list
@@ -63,7 +64,9 @@ def test_responses_are_understood(client, server) -> None:
         pod_list(1, pod("a", 1) | {"spec": {}}),
         web.json_response({"resources": [{"name": "pods", "kind": "Pod"}]}),
     ]
-    assert client.pods.outlines().list().items == [pod("a", 1) | {"apiVersion": "v1", "kind": "Pod"}]
+    assert client.pods.outlines().list().items == [
+        reduce_to_metadata(pod("a", 1) | {"apiVersion": "v1", "kind": "Pod"})
+    ]
 
 
 @scene("connected")

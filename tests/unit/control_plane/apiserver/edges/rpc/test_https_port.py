@@ -211,5 +211,5 @@ async def test_many_objects_fit_the_default_message_limit(_api, client) -> None:
     seen = 0
     while seen < 10:
         seen += len((await watch.read()).events)
-    deleted = orjson.loads((await client.call("Delete", pb.DeleteRequest(target=CONFIGMAPS))).json)
+    deleted = orjson.loads((await client.call("Delete", pb.DeleteRequest(target=CONFIGMAPS, all_objects=True))).json)
     assert len(deleted["items"]) + deleted["metadata"]["remainingItemCount"] == 10

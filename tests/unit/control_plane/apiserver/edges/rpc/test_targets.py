@@ -1,9 +1,12 @@
 """Tests that a call for one object reaches nothing else, from the SDK or from any other gRPC client."""
 
+import contextlib
+
 import orjson
 import pytest
 
 from argosy import ApiError, Client
+from argosy.control_plane.apiserver.edges.rpc.targets import validate_deletion
 from argosy.pb import api_pb2 as pb
 from tests.scene import scene
 from tests.unit.argosy.sdk.kubeconfigs import kubeconfig, write
@@ -77,3 +80,34 @@ async def test_server_rejects_a_name_that_leads_into_a_namespace(api) -> None:
         ("Patch", pb.PatchRequest(target=target, type=pb.PatchRequest.MERGE, body=orjson.dumps({}))),
     ):
         assert await code_of(api.client().call(method, request.SerializeToString(), read=False)) == 400
+
+
+SDK_OPTIONS = b'{"apiVersion":"v1","kind":"DeleteOptions","propagationPolicy":"Background"}'
+
+
+@pytest.mark.parametrize(
+    ("fields", "left"),
+    [
+        ({}, 2),
+        ({"label_selector": " ", "limit": 5, "options_json": b'{"propagationPolicy":"Foreground"}'}, 2),
+        ({"field_selector": "metadata.name=a"}, 1),
+        ({"all_objects": True}, 0),
+        ({"options_json": SDK_OPTIONS}, 0),
+    ],
+)
+def test_a_collection_is_deleted_only_on_request(with_rest, fields: dict, left: int) -> None:
+    async def body(api, _) -> None:
+        client = api.client()
+        for name in "ab":
+            await client.secrets.create({"metadata": {"name": name}}, namespace="default")
+        request = pb.DeleteRequest(target=client.secrets.target(namespace="default"), **fields)
+        with pytest.raises(ApiError, match="all_objects") if left == 2 else contextlib.nullcontext():
+            await client.call("Delete", request.SerializeToString(), read=False)
+        assert len((await client.secrets.list(namespace="default")).items) == left
+
+    with_rest(body)
+
+
+def test_another_library_is_not_taken_for_an_earlier_sdk() -> None:
+    with pytest.raises(ApiError, match="all_objects"):
+        validate_deletion(pb.DeleteRequest(options_json=SDK_OPTIONS), "grpc-node-js/1.12.0")
