@@ -30,6 +30,7 @@ from argosy.etcd.consensus.syncobj import RaftCallbacks, RaftMembers, RaftStorag
 from argosy.etcd.data_dir import open_log
 from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.etcd.storage import lost_files
+from argosy.etcd.storage.file_guard import FileGuard
 from argosy.etcd.storage.identity import IdentityFile, MemberIdentity
 from argosy.etcd.storage.manifest import ManifestFile
 from argosy.etcd.storage.marks import MarksFile
@@ -86,6 +87,7 @@ class MemberComponents:
 
     wal: Wal
     snapshots: SnapshotManager
+    file_guard: FileGuard
     membership: Membership
     raft: Raft
     peer_requests: PeerRequests
@@ -121,6 +123,8 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
     snapshots.is_congested = lambda node: peers.is_congested(str(node))
     snapshots.freeze_if_diverged = OwnCopyGuard(deps.machine, raft, wal).freeze_if_diverged
     data_dir = _open_peer_files(deps, opened.manifest, membership, has_data=raft.term > 0)
+    small_files = (opened.manifest.file, wal.vote_file, data_dir.identity.file, data_dir.marks.file)
+    file_guard = FileGuard(disk, config.data_dir, (wal, snapshots), small_files, lambda: raft.applied_index)
 
     peer_requests = PeerRequests(raft, peers.send, deps.host.clock)
     reads = LinearizableReads(raft, membership, peer_requests, peers.send)
@@ -153,6 +157,7 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
     return MemberComponents(
         wal=wal,
         snapshots=snapshots,
+        file_guard=file_guard,
         membership=membership,
         raft=raft,
         peer_requests=peer_requests,

@@ -16,6 +16,7 @@ from argosy.etcd.state.machine import StateMachine
 from argosy.etcd.storage import lost_files
 from argosy.etcd.storage.identity import MemberIdentity, read_member_identity
 from argosy.etcd.storage.manifest import ManifestFile
+from argosy.etcd.storage.mirrored_file import PATH_ERRORS
 from argosy.etcd.storage.recovery import align_wal_with_snapshot
 from argosy.etcd.storage.snapshot import SnapshotCorrupt, SnapshotManager
 from argosy.etcd.storage.wal import Wal, WalCorrupt
@@ -103,9 +104,9 @@ def _copy_files(config: Config) -> DirectoryCopy:
     """Copy a member's files in an order in which a file is at least as new as those that refer to it."""
     root, copy = config.data_dir, DirectoryCopy()
     paths = [config.new_member_file, f"{root}/manifest", f"{root}/marks", f"{root}/identity"]
-    with contextlib.suppress(FileNotFoundError):
+    with contextlib.suppress(*PATH_ERRORS):
         paths += [f"{root}/wal/{name}" for name in sorted(os.listdir(f"{root}/wal"))]
     for path in filter(None, [*paths, f"{root}/snapshot/snapshot"]):
-        with contextlib.suppress(FileNotFoundError):
+        with contextlib.suppress(*PATH_ERRORS):
             copy.add(path)
     return copy

@@ -19,6 +19,7 @@ DATA_LOSS = 15
 UNAUTHENTICATED = 16
 
 DISK_FULL_STATUS = "etcdserver: this member's disk is nearly full"
+LOST_FILES_STATUS = "etcdserver: this member has lost files and cannot write them again"
 """One of the errors in a Status response. Only Argosy sends it."""
 
 

@@ -168,6 +168,7 @@ class Member:
                 raise self._failure
             if self._failure is not None:
                 raise WalFailed(str(self._failure)) from self._failure
+            await self._file_guard.check_before_exit()
             self._wal.record_commit_index(self.raft.commit_index)
         finally:
             await self._close()
@@ -234,6 +235,7 @@ class Member:
         self.raft = parts.raft
         self._wal = parts.wal
         self._snapshots = parts.snapshots
+        self._file_guard = parts.file_guard
         self._membership = parts.membership
         self._peer_requests = parts.peer_requests
         self._reads = parts.reads
@@ -329,6 +331,7 @@ class Member:
             self._reads.rounds.restart()
 
     def _sweep(self) -> None:
+        self._file_guard.poll()
         self._batcher.expire_waiting()
         self._reads.expire_overdue()
         self._follow_divergence_alarm()
@@ -572,6 +575,7 @@ class Member:
     def status_errors(self) -> list[str]:
         """Return the errors to report in the Status RPC, apart from alarms."""
         found = [] if self.raft.leader else ["etcdserver: no leader"]
+        found += [errors.LOST_FILES_STATUS] if self._file_guard.lost else []
         return [*found, errors.DISK_FULL_STATUS] if self._nospace_alarm.is_disk_full else found
 
     async def move_leader(self, target_id: int) -> None:

@@ -18,6 +18,7 @@ from argosy.etcd.consensus.peer_requests import PeerRequests
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.store import EtcdBackend
 from argosy.etcd.state.machine import CommandKind
+from argosy.etcd.storage.mirrored_file import PATH_ERRORS
 from argosy.host import Disk
 from argosy.pb import etcd_pb2 as pb
 
@@ -61,7 +62,10 @@ class NospaceAlarm:
         peer_requests.member_handlers[FREE_BYTES_REQUEST] = lambda _peer, _argument: self._free_bytes()
 
     def _free_bytes(self) -> int:
-        return self._disk.free_bytes(self._config.data_dir)
+        try:
+            return self._disk.free_bytes(self._config.data_dir)
+        except PATH_ERRORS:  # The member must outlive its directory (argosy.etcd.storage.file_guard).
+            return 2 * self._need_bytes
 
     def check_space(self) -> None:
         """Measure the free space, and start changing the alarms if that may be needed."""

@@ -16,6 +16,7 @@ import msgspec
 
 from argosy.etcd.state.members import MemberEntry, PeerContact
 from argosy.etcd.storage import slots
+from argosy.etcd.storage.mirrored_file import MirroredFile
 from argosy.etcd.storage.wal import Wal
 from argosy.host import Disk, Rng
 
@@ -87,10 +88,10 @@ class IdentityFile:
         `data_dir`. Raises WalCorrupt if the file cannot be decoded, or OSError.
         """
         path = f"{data_dir}/identity"
-        self._file = disk.open(path, create=True)
+        self.file = MirroredFile(disk, path)
         met = dict.fromkeys(others, LEGACY_IDENTITY) if has_data else {}
         self._identity = slots.load_or_create(
-            self._file, path, DataDirIdentity, lambda: DataDirIdentity(0, rng.token(16).hex(), has_data, met, member)
+            self.file, path, DataDirIdentity, lambda: DataDirIdentity(0, rng.token(16).hex(), has_data, met, member)
         )
 
     @property
@@ -124,11 +125,11 @@ class IdentityFile:
 
     def _change(self, **fields: object) -> None:
         new = msgspec.structs.replace(self._identity, number=self._identity.number + 1, **fields)
-        slots.write_slot(self._file, new)
+        slots.write_slot(self.file, new)
         self._identity = new
 
     def close(self) -> None:
-        self._file.close()
+        self.file.close()
 
 
 def read_member_identity(disk: Disk, data_dir: str) -> MemberIdentity | None:

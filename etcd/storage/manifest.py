@@ -11,6 +11,7 @@ import threading
 import msgspec
 
 from argosy.etcd.storage import slots
+from argosy.etcd.storage.mirrored_file import MirroredFile
 from argosy.host import Disk
 
 
@@ -39,8 +40,8 @@ class ManifestFile:
         """Load or create the file. A new one is durable once the caller syncs `data_dir`. Raises OSError."""
         path = f"{data_dir}/manifest"
         self._lock = threading.Lock()
-        self._file = disk.open(path, create=True)
-        self.content = slots.load_or_create(self._file, path, Manifest, Manifest)
+        self.file = MirroredFile(disk, path)
+        self.content = slots.load_or_create(self.file, path, Manifest, Manifest)
 
     def record(self, **fields: object) -> None:
         """Change these fields, and sync the file if any differs. Raises OSError."""
@@ -48,8 +49,8 @@ class ManifestFile:
             changed = msgspec.structs.replace(self.content, **fields)
             if changed != self.content:
                 changed = msgspec.structs.replace(changed, number=changed.number + 1)
-                slots.write_slot(self._file, changed)
+                slots.write_slot(self.file, changed)
                 self.content = changed
 
     def close(self) -> None:
-        self._file.close()
+        self.file.close()

@@ -16,6 +16,7 @@ import msgspec
 
 from argosy import logs
 from argosy.etcd.storage import slots
+from argosy.etcd.storage.mirrored_file import MirroredFile
 from argosy.etcd.storage.writers import SubmitDiskJob
 from argosy.host import Disk, Rng
 
@@ -68,8 +69,8 @@ class MarksFile:
         path = f"{data_dir}/marks"
         self._rng = rng
         self._submit = submit
-        self._file = disk.open(path, create=True)
-        self._content = slots.load_or_create(self._file, path, MarksFileContent, MarksFileContent)
+        self.file = MirroredFile(disk, path)
+        self._content = slots.load_or_create(self.file, path, MarksFileContent, MarksFileContent)
         """The latest content, which may not be on disk yet."""
         self.local_marks = self._content.own
         """This directory's marks that are on disk, and so may be shown to peers."""
@@ -105,7 +106,7 @@ class MarksFile:
             else:
                 log.warning("cannot write the marks file", error=error)
 
-        self._submit(lambda: slots.write_slot(self._file, notes), written)
+        self._submit(lambda: slots.write_slot(self.file, notes), written)
 
     def close(self) -> None:
-        self._file.close()
+        self.file.close()

@@ -12,6 +12,7 @@ Loading it in slices would gain little, because the follower cannot serve curren
 
 from __future__ import annotations
 
+import contextlib
 import struct
 import zlib
 from collections.abc import Callable, Iterator
@@ -26,6 +27,7 @@ from argosy.etcd.state.history import MvccHistory
 from argosy.etcd.state.machine import StateMachine
 from argosy.etcd.state.members import MemberTable
 from argosy.etcd.storage.entries import LogEntry
+from argosy.etcd.storage.mirrored_file import PATH_ERRORS, SetAside
 from argosy.etcd.storage.writers import SubmitDiskJob
 from argosy.host import Disk, File
 
@@ -176,6 +178,10 @@ def write_snapshot(disk: Disk, path: str, header: SnapshotHeader, capture: Versi
         file.close()
 
 
+def _read_fingerprint(file: File) -> tuple[int, bytes]:
+    return file.size(), file.pread(_FRAME.size, 0)
+
+
 def _append(file: File, offset: int, data: bytes) -> int:
     file.pwrite(_FRAME.pack(len(data), zlib.crc32(data)) + data, offset)
     return offset + _FRAME.size + len(data)
@@ -200,13 +206,15 @@ class SnapshotManager:
         self.on_failure: Callable[[BaseException], None] = lambda error: None
         self.cluster_nodes: set[object] = set()
         self.size_bytes = 0
+        self.last_index = 0
+        """The log index of the snapshot on disk, or 0."""
         self.is_wanted = False
         """Whether a follower needs a snapshot and there is none on disk."""
         self.has_extended_format = False
         """Whether the snapshot on disk has the format that older releases reject."""
         self._disk = disk
         self._directory = path
-        self._file = f"{path}/snapshot"
+        self.path = f"{path}/snapshot"
         self._cluster_id = cluster_id
         self._machine = machine
         self._submit = submit
@@ -214,8 +222,10 @@ class SnapshotManager:
         self._id = 0
         """pysyncobj's ID of the snapshot being written, or of the last one."""
         self._generation = 0
-        """Counts the snapshots received from the leader. A local one begun before that is stale and is discarded."""
+        """Counts the snapshots that were received or rewritten. One begun before that is stale and is discarded."""
         self._head: SnapshotHeader | None = None
+        self._fingerprint: tuple[int, bytes] | None = None
+        """The size and the first frame's checksum of the snapshot that was last loaded or published."""
         self._outgoing: dict[object, tuple[File, int]] = {}
         """The open file and the offset of each outgoing transfer, by member. A new snapshot restarts them."""
         self._incoming: tuple[File, int] | None = None
@@ -232,16 +242,40 @@ class SnapshotManager:
         if not self.has_snapshot:
             return None
         self._disk.sync_dir(self._directory)  # the previous process may have been killed just after its rename
-        loaded = self._read(self._file)
+        loaded = self._read(self.path)
         self.has_extended_format = loaded.header.format == EXTENDED_FORMAT
+        self.last_index, self._fingerprint = loaded.header.last[1], self._find_fingerprint()
         self._restore(loaded)
         return loaded.header
+
+    def is_in_place(self, *, is_thorough: bool) -> bool:
+        """Return whether the file at `path` is this member's last snapshot. Raises OSError if that is unknown."""
+        if self._find_fingerprint() != self._fingerprint:
+            return False
+        if not is_thorough or self._fingerprint is None:
+            return True
+        with contextlib.suppress(SnapshotCorrupt), contextlib.closing(self._disk.open(self.path)) as file:
+            return all(_frames(self.path, file))
+        return False
+
+    def rewrite(self, last: LogEntry, prev: LogEntry, set_aside: SetAside) -> None:
+        """Write a snapshot of the state machine at once. `last` is its last applied entry. Raises OSError."""
+        header, temporary = self._build_header(last, prev), f"{self._directory}/rewriting.tmp"
+        write_snapshot(self._disk, temporary, header, self._machine.history.capture())
+        self._generation += 1
+        set_aside(self.path)
+        self._publish(temporary, header)
+
+    def _find_fingerprint(self) -> tuple[int, bytes] | None:
+        with contextlib.suppress(*PATH_ERRORS), contextlib.closing(self._disk.open(self.path)) as file:
+            return _read_fingerprint(file)
+        return None
 
     # pysyncobj's Serializer
 
     @property
     def has_snapshot(self) -> bool:
-        return self._disk.exists(self._file)
+        return self._disk.exists(self.path)
 
     @property
     def is_idle(self) -> bool:
@@ -327,7 +361,7 @@ class SnapshotManager:
             self.is_wanted = True
             return None
         found = self._outgoing.get(node)
-        file, offset = found if found is not None else (self._disk.open(self._file), 0)
+        file, offset = found if found is not None else (self._disk.open(self.path), 0)
         data = file.pread(CHUNK_BYTES, offset)
         self._outgoing[node] = (file, offset + len(data))
         if not data:
@@ -410,12 +444,12 @@ class SnapshotManager:
     def _publish(self, path: str, header: SnapshotHeader) -> None:
         self.has_extended_format = header.format == EXTENDED_FORMAT
         self.is_wanted = False
-        self._disk.rename(path, self._file)
+        with contextlib.closing(self._disk.open(path)) as file:
+            fingerprint = _read_fingerprint(file)
+        self._disk.rename(path, self.path)
+        self.last_index, self.size_bytes, self._fingerprint = header.last[1], fingerprint[0], fingerprint
         self._disk.sync_dir(self._directory)
         self.on_published()
-        file = self._disk.open(self._file)
-        self.size_bytes = file.size()
-        file.close()
         for node in list(self._outgoing):
             self.cancelTransmisstion(node)
 

@@ -12,12 +12,16 @@ group, whose remains are erased. A bad record followed by a later group was once
 member refuses to start (`WalCorrupt`) rather than forget what it acknowledged. So it does if a segment is cut short
 (argosy.etcd.storage.wal_format), or if the log ends earlier than the manifest says.
 
+A group counts as durable only if the file at its segment's path holds it. Otherwise the log is lost, and takes no
+further group until `rewrite` has replaced its files (argosy.etcd.storage.file_guard).
+
 The term and the vote have their own file with two checksummed slots, synced before `setCurrentTerm` returns, because
 the vote is sent right after. As log records they would have to wait for the group being written.
 """
 
 from __future__ import annotations
 
+import contextlib
 import struct
 import zlib
 from collections.abc import Callable
@@ -26,11 +30,10 @@ from dataclasses import dataclass
 from argosy import logs
 from argosy.etcd.storage.entries import DEFAULT_RECENT_BYTES, LogEntry, LogIndex
 from argosy.etcd.storage.manifest import ManifestFile
+from argosy.etcd.storage.mirrored_file import PATH_ERRORS, MirroredFile, SetAside
 from argosy.etcd.storage.wal_format import (
-    BODY,
     CLEAR,
     ENTRY,
-    HEAD,
     MAGIC,
     RECORD_BYTES,
     SEGMENT_HEAD,
@@ -38,6 +41,7 @@ from argosy.etcd.storage.wal_format import (
     TRUNCATE,
     Loader,
     Segment,
+    encode_group,
     parse_record,
 )
 from argosy.etcd.storage.wal_format import WalCorrupt as WalCorrupt
@@ -99,12 +103,16 @@ class Wal(LogIndex):
         """The index up to which the current log is on disk. Truncation lowers it."""
         self.on_durable: Callable[[], None] = lambda: None
         self.on_failure: Callable[[BaseException], None] = lambda error: None
+        self.on_lost: Callable[[], object] = lambda: None
         self.get_commit_index: Callable[[], int] = lambda: 0
         """Returns the commit index. Entries up to it must never be truncated."""
         self.known_commit_index = 1
         """The index that is known to be committed after a restart."""
         self.failure: BaseException | None = None
         """The error that failed the log. There is no retry, as a failed fsync leaves the disk state unknown."""
+        self.is_lost = False
+        """Whether a segment was deleted or changed, so that nothing becomes durable before `rewrite`."""
+        self.is_closed = False
         self.since_snapshot_bytes = 0
         self.sync_count = 0
         self._disk = disk
@@ -126,13 +134,13 @@ class Wal(LogIndex):
         """
         self._buffer: list[tuple[int, int, int, bytes]] = []
         self._buffered_bytes = 0
-        self._busy = False
+        self.is_writing = False
         """Whether the writer has a group. It has at most one at a time."""
         self._written_last = 0
         """The highest index ever written, even if truncated since. It determines when a segment can be deleted."""
         disk.makedirs(path)
         self._term, self._vote, self._slot = 0, "", 0
-        self._vote_file = self._open_vote()
+        self.vote_file = self._open_vote()
         self._load()
         self.durable_index = self.last_index
 
@@ -140,13 +148,13 @@ class Wal(LogIndex):
 
     @property
     def is_idle(self) -> bool:
-        """Whether nothing is buffered and nothing is being written."""
-        return not self._buffer and not self._busy
+        """Whether nothing is buffered and nothing is being written or waits to be written again."""
+        return not self._buffer and not self.is_writing and not self.is_lost
 
     @property
     def needs_flush(self) -> bool:
         """Whether log records are buffered and no disk write is in progress, so that `flush` would start one."""
-        return bool(self._buffer) and not self._busy
+        return bool(self._buffer) and not self.is_writing and not self.is_lost
 
     @property
     def first_segment(self) -> int:
@@ -219,8 +227,8 @@ class Wal(LogIndex):
         content = struct.pack("<QQH", self._slot, term, len(name)) + name
         data = MAGIC + struct.pack("<I", zlib.crc32(content)) + content
         try:
-            self._vote_file.pwrite(data.ljust(_SLOT_BYTES, b"\0"), self._slot % 2 * _SLOT_BYTES)
-            self._vote_file.datasync()
+            self.vote_file.pwrite(data.ljust(_SLOT_BYTES, b"\0"), self._slot % 2 * _SLOT_BYTES)
+            self.vote_file.datasync()
         except OSError as error:
             self._fail(error)
             raise WalFailed(f"term and vote cannot be stored: {error}") from error
@@ -258,18 +266,21 @@ class Wal(LogIndex):
 
         If a write is already in progress, the records stay buffered and are written when it finishes.
         """
-        if not self._buffer or self._busy or self.failure is not None:
+        if not self.needs_flush or self.failure is not None:
             return
         group = self._take()
-        self._busy = True
+        self.is_writing = True
 
         def done(error: BaseException | None) -> None:
-            self._busy = False
-            if error is not None:
+            self.is_writing = False
+            if isinstance(error, PATH_ERRORS):  # A new segment's directory was deleted.
+                self.is_lost = True
+                self.on_lost()
+            elif error is not None:
                 self._fail(error)
-                return
-            self._synced(group)
-            self.flush()
+            else:
+                self._synced(group)
+                self.flush()
 
         self._submit(lambda: self._write(group), done)
 
@@ -288,11 +299,42 @@ class Wal(LogIndex):
             self._fail(error)
             raise WalFailed(f"the log cannot be written: {error}") from error
 
+    def find_lost_segments(self, *, is_thorough: bool) -> list[str]:
+        """Return the paths of the segments that were deleted or changed, and set `is_lost`. Raises OSError."""
+        lost = [item.path for item in self._segments if not item.is_in_place(self._disk, is_thorough=is_thorough)]
+        self.is_lost |= bool(lost)
+        return lost or [self._segments[-1].path] * self.is_lost
+
+    def rewrite(self, from_index: int, set_aside: SetAside) -> None:
+        """Replace all segments with one that has the entries from an index on. A snapshot must cover the others.
+
+        Call this only while nothing is being written. Raises WalFailed, or OSError, after which it may be repeated.
+        """
+        kept = (self[at] for at in range(max(0, from_index - self.first_index), len(self)))
+        data, entries = encode_group(1, [(ENTRY, index, term, command) for command, index, term in kept])
+
+        def remove_segments() -> None:
+            own = {item.path for item in self._segments if item.is_in_place(self._disk)}
+            for path in (f"{self._path}/{name}" for name in self._disk.listdir(self._path) if name.endswith(".wal")):
+                (self._disk.unlink if path in own else set_aside)(path)
+
+        self._begin_segment(1, len(data), data, remove_segments)
+        while len(self._segments) > 1:
+            self._segments.pop(0).file.close()
+        self.trim_before(from_index)
+        for index, term, offset in entries:
+            self.record_location(index, term, self._segments[0].location_of(SEGMENT_HEAD.size + offset))
+        self._buffer, self._buffered_bytes, self._group, self.is_lost = [], 0, int(bool(entries)), False
+        self.durable_index = self._written_last = self.last_index
+        self.since_snapshot_bytes = self.size_bytes
+        self.on_durable()
+
     def close(self) -> None:
         """Close the files. Call this after the writer has stopped."""
+        self.is_closed = True
         for segment in self._segments:
             segment.file.close()
-        self._vote_file.close()
+        self.vote_file.close()
 
     def _synced(self, group: _SyncGroup) -> None:
         """Record that a batch of log records has reached the disk, and call `on_durable`.
@@ -301,6 +343,13 @@ class Wal(LogIndex):
         written.
         """
         self.sync_count += 1
+        segment = self._segments[-1]
+        with contextlib.suppress(OSError):  # A lack of file descriptors says nothing about the file.
+            self.is_lost |= not segment.is_in_place(self._disk, group.data)
+        if self.is_lost:
+            self.on_lost()
+            return
+        segment.record_written(group.data)
         for index, term, offset in group.entries:
             self.record_location(index, term, group.location + offset)
         if group.epoch == self._epoch and group.last > self.durable_index:
@@ -322,17 +371,8 @@ class Wal(LogIndex):
         buffer, self._buffer = self._buffer, []
         self._buffered_bytes = 0
         self._group += 1
-        parts: list[bytes] = []
-        entries: list[tuple[int, int, int]] = []
-        offset = 0
-        final = len(buffer) - 1
-        for at, (kind, index, term, data) in enumerate(buffer):
-            body = BODY.pack(kind, at == final, self._group, index, term)
-            parts += (HEAD.pack(MAGIC, len(data), zlib.crc32(data, zlib.crc32(body))), body, data)
-            if kind == ENTRY:
-                entries.append((index, term, offset))
-            offset += RECORD_BYTES + len(data)
-        return _SyncGroup(b"".join(parts), self._epoch, self.last_index, entries)
+        data, entries = encode_group(self._group, buffer)
+        return _SyncGroup(data, self._epoch, self.last_index, entries)
 
     def _read(self, location: int, size_bytes: int) -> bytes:
         """Read an entry's command from disk. Raises WalFailed if the record is unreadable or damaged."""
@@ -365,9 +405,10 @@ class Wal(LogIndex):
         self._offset += size
         self._written_last = max(self._written_last, group.last)
 
-    def _begin_segment(self, number: int, need_bytes: int) -> Segment:
-        """Create and return the next WAL segment file, filled with zeros and with room for at least `need_bytes` of
-        records.
+    def _begin_segment(
+        self, number: int, need_bytes: int, records: bytes = b"", before_rename: Callable[[], None] = lambda: None
+    ) -> Segment:
+        """Create and return the next segment, with `records`, then zeros, and room for at least `need_bytes`.
 
         It is synced under a temporary name and then renamed, so a crash leaves no partial segment. Raises OSError,
         such as ENOSPC.
@@ -381,8 +422,10 @@ class Wal(LogIndex):
             file.truncate(0)
             _fill_with_zeros(file, 0, capacity)
             head = struct.pack("<QQ", number, self._owner_id)
-            file.pwrite(SEGMENT_MAGIC + head + struct.pack("<I", zlib.crc32(head)), 0)
+            content = SEGMENT_MAGIC + head + struct.pack("<I", zlib.crc32(head)) + records
+            file.pwrite(content, 0)
             file.datasync()
+            before_rename()
             self._disk.rename(temporary, path)
             self._disk.sync_dir(self._path)
             if self._manifest is not None:
@@ -391,8 +434,9 @@ class Wal(LogIndex):
             file.close()
             raise
         segment = Segment(number, path, file, capacity, before)
+        segment.record_written(content)
         self._segments.append(segment)
-        self._offset = SEGMENT_HEAD.size
+        self._offset = segment.end
         return segment
 
     def _drop_segments(self) -> None:
@@ -412,9 +456,9 @@ class Wal(LogIndex):
 
     # Loading
 
-    def _open_vote(self) -> File:
+    def _open_vote(self) -> MirroredFile:
         path = f"{self._path}/vote"
-        file = self._disk.open(path, create=True)
+        file = MirroredFile(self._disk, path)
         best = -1
         damaged = False
         for slot in (0, 1):
@@ -456,6 +500,7 @@ class Wal(LogIndex):
             segment = Segment(number, path, file, size, loader.high)
             self._segments.append(segment)
             self._offset = loader.read(segment, data, SEGMENT_HEAD.size)
+            segment.record_written(data[: self._offset])
             if loader.torn and at < len(names) - 1:
                 raise WalCorrupt(f"{path}: damaged at offset {self._offset}, and later segments follow")
         loader.check_end()
@@ -468,7 +513,7 @@ class Wal(LogIndex):
             last.capacity = max(last.capacity, self._segment_bytes)
             _fill_with_zeros(last.file, self._offset, last.capacity)
         # A killed process may have left its last writes in the page cache. Earlier segments were synced in full.
-        self._vote_file.datasync()
+        self.vote_file.datasync()
         last.file.datasync()
         self._disk.sync_dir(self._path)
         if self._manifest is not None:

@@ -8,12 +8,15 @@ So no crash shortens a segment, and one whose records reach its end too early ha
 
 from __future__ import annotations
 
+import contextlib
 import struct
 import zlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from argosy.etcd.storage.entries import LogIndex
-from argosy.host import File
+from argosy.etcd.storage.mirrored_file import PATH_ERRORS
+from argosy.host import Disk, File
 
 MAGIC = b"\xa7gW1"
 HEAD = struct.Struct("<4sII")
@@ -22,6 +25,7 @@ RECORD_BYTES = HEAD.size + BODY.size
 SEGMENT_HEAD = struct.Struct("<8sQQI")
 SEGMENT_MAGIC = b"ARGWAL01"
 ENTRY, TRUNCATE, CLEAR = 1, 2, 3
+_TAIL_BYTES = 512
 
 
 class WalCorrupt(Exception):
@@ -42,6 +46,30 @@ class Segment:
     capacity: int
     max_earlier_index: int
     """No entry of an earlier segment has a higher index."""
+    end: int = 0
+    """The offset after the last group that is known to be on disk."""
+    checksum: int = 0
+    tail: bytes = b""
+    """The CRC-32 of all bytes before `end`, and the last of them. An older copy of the file lacks those."""
+
+    def record_written(self, data: bytes) -> None:
+        """Record that `data` is on disk at `end`."""
+        self.end += len(data)
+        self.checksum = zlib.crc32(data, self.checksum)
+        self.tail = data[-_TAIL_BYTES:]
+
+    def is_in_place(self, disk: Disk, appended: bytes = b"", *, is_thorough: bool = False) -> bool:
+        """Return whether the file at `path` holds what was written, followed by `appended`.
+
+        Only its size and last bytes are compared, unless `is_thorough`. Raises OSError if the result is unknown.
+        """
+        with contextlib.suppress(*PATH_ERRORS), contextlib.closing(disk.open(self.path)) as file:
+            if is_thorough and zlib.crc32(file.pread(self.end, 0)) != self.checksum:
+                return False
+            tails = {self.end: self.tail, self.end + len(appended): appended[-_TAIL_BYTES:] or self.tail}
+            is_current = all(file.pread(len(tail), end - len(tail)) == tail for end, tail in tails.items())
+            return is_current and file.size() == self.capacity
+        return False
 
     def location_of(self, offset: int) -> int:
         """Return one integer that combines this segment file's number with the byte `offset` of a record in it.
@@ -170,3 +198,20 @@ def parse_record(data: bytes, offset: int) -> Record | None:
         return None
     kind, last, group, index, term = BODY.unpack_from(data, start)
     return Record(kind, bool(last), group, index, term, data[start + BODY.size : end], end - offset)
+
+
+def encode_group(
+    number: int, records: Sequence[tuple[int, int, int, bytes]]
+) -> tuple[bytes, list[tuple[int, int, int]]]:
+    """Encode records of kind, index, term and data. Also return the index, term and offset of each entry."""
+    parts: list[bytes] = []
+    entries: list[tuple[int, int, int]] = []
+    offset = 0
+    final = len(records) - 1
+    for at, (kind, index, term, data) in enumerate(records):
+        body = BODY.pack(kind, at == final, number, index, term)
+        parts += (HEAD.pack(MAGIC, len(data), zlib.crc32(data, zlib.crc32(body))), body, data)
+        if kind == ENTRY:
+            entries.append((index, term, offset))
+        offset += RECORD_BYTES + len(data)
+    return b"".join(parts), entries
