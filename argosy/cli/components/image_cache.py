@@ -36,7 +36,7 @@ def list_registries(output: OutputOption = "text") -> None:
 
 
 def prune() -> None:
-    """Empty the image cache. Nodes keep their images."""
+    """Empty the image cache, apart from running downloads. Nodes keep their images."""
     from argosy.deploy.images.pull_cache import blobs
 
     directory = _find_directory()

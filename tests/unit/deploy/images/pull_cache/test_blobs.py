@@ -25,3 +25,17 @@ def test_the_least_recently_used_blobs_go_first(tmp_path: Path) -> None:
     assert blobs.trim(str(tmp_path), 59) == 20
     assert [blob.size_bytes for blob in blobs.list_blobs(str(tmp_path))] == [30, 10]
     assert (blobs.trim(str(tmp_path), 0), blobs.list_blobs(str(tmp_path))) == (40, [])
+
+
+def test_unfinished_downloads_count_and_only_the_abandoned_ones_are_removed(tmp_path: Path) -> None:
+    add_blob(tmp_path, "one.test", b"a" * 10, 1)
+    uploads = tmp_path / "one.test/docker/registry/v2/repositories/library/app/_uploads"
+    for name, size_bytes in (("abandoned", 200), ("running", 3000)):
+        (uploads / name).mkdir(parents=True)
+        (uploads / name / "data").write_bytes(bytes(size_bytes))
+    assert sum(blob.size_bytes for blob in blobs.list_blobs(str(tmp_path))) == 3210
+    with (uploads / "running/data").open("ab"):
+        assert blobs.trim(str(tmp_path)) == 200
+        assert blobs.trim(str(tmp_path), 3009) == 10
+        assert (blobs.trim(str(tmp_path), 0), os.listdir(uploads)) == (0, ["running"])
+    assert (blobs.trim(str(tmp_path), 0), os.listdir(uploads)) == (3000, [])
