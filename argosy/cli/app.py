@@ -86,14 +86,19 @@ class RootCommandGroup(GroupedCommands):
         except KeyboardInterrupt:
             print("\nInterrupted.", file=sys.stderr)
             if ctx.invoked_subcommand in _START_COMMANDS:
-                commands = ("start" if ctx.invoked_subcommand == "start" else "up", "status", "down")
-                up, status, down = (f"`{program_name()} {command}{_name_flag(sys.argv)}`" for command in commands)
-                print(
-                    f"The parts that already started are still running. Run {up} to continue, {status} to see what "
-                    f"they wait for, or {down} to delete the cluster with all its data.",
-                    file=sys.stderr,
-                )
+                print(_advise_after_interrupted_start(ctx.invoked_subcommand), file=sys.stderr)
             raise typer.Exit(EXIT_INTERRUPTED) from None
+
+
+def _advise_after_interrupted_start(command: str) -> str:
+    """Return how to go on after Ctrl-C. Plain `up` would make a default cluster if none had been created yet."""
+    status, down = (f"`{program_name()} {other}{_name_flag(sys.argv)}`" for other in ("status", "down"))
+    # The arguments of the other commands may hold a token.
+    again = f"`{program_name()} {shlex.join(sys.argv[1:])}`" if command in ("up", "start") else "the same command"
+    return (
+        f"Any parts that already started are still running. Run {again} to continue, {status} to see what they wait "
+        f"for, or {down} to delete the cluster with all its data."
+    )
 
 
 def _name_flag(arguments: Sequence[str]) -> str:

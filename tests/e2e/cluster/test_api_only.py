@@ -162,7 +162,7 @@ def test_cluster_keeps_running_after_up_is_interrupted(user: UnprivilegedUser) -
         starting.send_signal(signal.SIGINT)
         said = starting.communicate()[1]
     assert starting.returncode == 130
-    assert "The parts that already started are still running" in said
+    assert "Any parts that already started are still running" in said
     assert user.argosy("up") == f"Cluster {NAME!r} is running.\n"
     assert user.kubectl("create", "configmap", "kept") == "configmap/kept created\n"
     user.argosy("down")

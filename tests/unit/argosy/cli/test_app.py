@@ -142,6 +142,16 @@ def test_ctrl_c_during_start_reports_the_cluster_state(monkeypatch: pytest.Monke
         assert (done.exit_code, said in done.stderr) == (130, True)
 
 
+def test_ctrl_c_in_a_copy_advises_the_command_with_its_template(monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    words = ["up", "--template", "shop", "--name", "mine"]
+    monkeypatch.setattr("argosy.cli.clusters.up._up_from_template", interrupt)
+    monkeypatch.setattr(sys, "argv", ["argosy", *words])
+    assert "up --template shop --name mine` to continue" in CliRunner().invoke(build_app(["up"]), words).stderr
+
+
 def test_usage_names_argosy_when_it_runs_as_a_module() -> None:
     line = [sys.executable, "-m", "argosy.cli", "up", "--no-such-flag"]
     done = subprocess.run(line, capture_output=True, text=True, timeout=45, check=False)
