@@ -12,6 +12,8 @@ from __future__ import annotations
 
 import contextlib
 import io
+import os
+import stat
 import tarfile
 from collections.abc import Callable, Iterator
 from importlib.metadata import version
@@ -19,6 +21,7 @@ from typing import Final
 
 import msgspec
 
+from argosy.base.errors import UserError
 from argosy.deploy.lifecycle.backup import checksum, partial_file, tar_members
 from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER as TRAILER_MEMBER
 from argosy.deploy.lifecycle.backup.errors import BackupError as BackupError
@@ -32,6 +35,12 @@ ETCD_SNAPSHOT_FILE: Final = "store.db"
 """The etcd snapshot, as `etcdctl snapshot save` would write it. It is empty for an external etcd."""
 TEMPLATE_FILE: Final = "template.json"
 """The description that a template's backup has too (`argosy.deploy.lifecycle.templates`)."""
+MAX_DESCRIPTION_BYTES: Final = 64 << 20
+"""The limit for the JSON members, which are read into memory."""
+
+
+class UnsupportedFileError(UserError):
+    """A file cannot be read as an archive, although it may not be damaged. The message says why."""
 
 
 class NewerFormatError(BackupError):
@@ -67,8 +76,13 @@ class BackupReader:
     """A backup that has been verified: it is complete and undamaged, and this release knows its format."""
 
     def __init__(self, path: str) -> None:
-        """Open and verify a backup. Raises BackupError, OSError."""
+        """Open and verify a backup. Raises BackupError, UnsupportedFileError or OSError."""
         self.path = path
+        # This comes before opening, which would wait for the writer of a named pipe.
+        if stat.S_IFMT(os.stat(path).st_mode) in (stat.S_IFIFO, stat.S_IFSOCK, stat.S_IFCHR):
+            raise UnsupportedFileError(
+                f"{path} is a pipe or a device, but an archive is read twice, to verify it first; save it to a file"
+            )
         self._file = open(path, "rb")  # noqa: SIM115  # see `close`
         try:
             self.digest, has_checksum = checksum.verify(self._file, path)
@@ -77,7 +91,7 @@ class BackupReader:
             self._members = {item.name: item for item in self._tar.getmembers()}
             if TRAILER_MEMBER not in self._members or (self._members[TRAILER_MEMBER].size and not has_checksum):
                 raise BackupError(f"{path} is truncated or damaged; use another copy or an earlier backup")
-        except msgspec.DecodeError as error:
+        except (msgspec.DecodeError, RecursionError) as error:
             self.close()
             raise BackupError(f"{path}: {METADATA_FILE} is damaged: {error}") from None
         except (tarfile.TarError, ValueError):
@@ -91,7 +105,7 @@ class BackupReader:
         self._file.close()
 
     def read(self, name: str) -> bytes:
-        """Return the content of one file. Raises BackupError if it is missing."""
+        """Return the content of one small file. Raises BackupError if it is missing, or UnsupportedFileError."""
         return self._read(self._regular_file(name))
 
     def extract(self, folder: str, is_wanted: Callable[[str], bool]) -> None:
@@ -122,4 +136,8 @@ class BackupReader:
         return self._members[name]
 
     def _read(self, member: tarfile.TarInfo) -> bytes:
+        if member.size > MAX_DESCRIPTION_BYTES:
+            raise UnsupportedFileError(
+                f"{self.path} is not from Argosy: its {member.name} is larger than {MAX_DESCRIPTION_BYTES >> 20} MiB"
+            )
         return (self._tar.extractfile(member) or io.BytesIO()).read()
