@@ -17,7 +17,6 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle.backup import store_snapshot
 from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.store import (
-    control_planes,
     divergence,
     member_calls,
     member_logs,
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
 
 UNACKNOWLEDGED: Final = "It may include writes that were never acknowledged"
 _NOTHING_TO_SAVE: Final = "Nothing can be saved from here; use another control plane or an earlier backup."
+_COMPARE_MACHINES: Final = " If other control planes are left, save the one with the highest term, and then index."
 
 
 @dataclass(frozen=True)
@@ -69,14 +69,9 @@ def choose_source(layout: Layout, config: ClusterConfig, member: str = "", *, sa
     found = member_logs.read_local_members(layout, config)
     if member:
         return _from_log(member, found[member], _check_named_member(config, found, member, salvage=salvage))
-    count = len(local)
-    if config.endpoint is not None:
-        # The cached list may be lost or outdated, but every member has published its address in the log.
-        published = (len(data.machine.client_urls) for data in found.values())
-        count = max(len(control_planes.load_cached_planes(layout, config)), *published)
-    member = choose_member(config.name, found, count)
+    member = choose_member(config.name, found, member_logs.count_members(layout, config, found))
     skipped = [f"{name} was not used: {problem}." for name, data in found.items() if (problem := _find_problem(data))]
-    return _from_log(member, found[member], skipped)
+    return _from_log(member, found[member], [*skipped, *_describe_fuller(config.name, found, member)])
 
 
 def _find_running_source(layout: Layout, config: ClusterConfig, member: str, local: list[str]) -> EtcdSource | None:
@@ -110,11 +105,11 @@ def choose_member(cluster: str, found: Mapping[str, MemberData], member_count: i
     A majority stored each such write, so it is in the most advanced log of any majority, as in a Raft election.
     """
     whole = {name: data for name, data in found.items() if not _find_problem(data)}
-    lines = "".join(f"\n  {name}: {_find_problem(data) or _describe(data)}" for name, data in found.items())
+    lines = "".join(f"\n  {name}: {_describe_files(data)}" for name, data in found.items())
     if not whole:
-        damaged = max(found, key=lambda name: found[name].position)
-        advice = _advise_salvage(cluster, damaged) if found[damaged].machine.history.current else _NOTHING_TO_SAVE
-        raise BackupError(f"etcd has no quorum, and no log on this machine is whole:{lines}\n{advice}")
+        raise BackupError(
+            f"etcd has no quorum, and no log on this machine is whole:{lines}\n{_advise(cluster, found)}"
+        )
     best = max(whole, key=lambda name: whole[name].position)
     if any(_differs(data, whole[best]) for data in whole.values()):
         raise BackupError(
@@ -124,17 +119,27 @@ def choose_member(cluster: str, found: Mapping[str, MemberData], member_count: i
     if 2 * len(whole) <= member_count:
         raise BackupError(
             f"etcd has no quorum, and this machine has a whole log of only {len(whole)} of its {member_count} "
-            f"members:{lines}\nRun `argosy backup FILE --member {best}{cluster_name_flag(cluster)}` to save all that "
-            "this member holds. It may lack writes that reached only the others."
+            f"members:{lines}\n{_advise(cluster, found)} It may lack writes that reached only the others."
+            + (_COMPARE_MACHINES if len(found) < member_count else "")
         )
     return best
 
 
-def _advise_salvage(cluster: str, member: str) -> str:
-    return (
-        f"Run `argosy backup FILE --member {member} --salvage{cluster_name_flag(cluster)}` to save what precedes the "
-        "damage, or use an earlier backup."
-    )
+def _advise(cluster: str, found: Mapping[str, MemberData]) -> str:
+    """Return the sentence that says how to save the copy which holds the most."""
+    if not (best := member_logs.choose_fullest(found)):
+        return _NOTHING_TO_SAVE
+    command = f"`argosy backup FILE {member_logs.format_backup_flags(found)}{cluster_name_flag(cluster)}`"
+    what = "what precedes the damage" if found[best].damage else "all that this member holds"
+    return f"Run {command} to save {what}{', which is the most that is left here' if len(found) > 1 else ''}."
+
+
+def _describe_fuller(cluster: str, found: Mapping[str, MemberData], member: str) -> list[str]:
+    """Return a note if another member's files hold more than this one's."""
+    best = member_logs.choose_fullest(found)
+    if not best or found[best].position <= found[member].position:
+        return []
+    return [f"The log of {best} is newer, so this copy is outdated. {_advise(cluster, found)}"]
 
 
 def _check_named_member(
@@ -142,15 +147,10 @@ def _check_named_member(
 ) -> list[str]:
     """Return the notes about the log of a member that the user chose. Raises BackupError if it is unusable."""
     data = found[member]
-    whole = {name: other for name, other in found.items() if not _find_problem(other)}
-    ahead = [name for name, other in whole.items() if other.position > data.position]
-    notes = [f"The log of {' and '.join(ahead)} is newer, so this copy is outdated."] if ahead else []
+    notes = _describe_fuller(config.name, found, member)
     if problem := _find_problem(data):
-        has_keys = bool(data.machine.history.current)
-        if not (salvage and has_keys):
-            advice = _advise_salvage(config.name, member) if has_keys else _NOTHING_TO_SAVE
-            advice = f"The log of {' and '.join(whole)} is whole; save that instead." if whole else advice
-            raise BackupError(f"the copy of {member} cannot be saved: {problem}. {advice}")
+        if not (salvage and data.machine.history.current):
+            raise BackupError(f"the copy of {member} cannot be saved: {problem}. {_advise(config.name, found)}")
         notes.append(f"The copy is incomplete: {problem}. Acknowledged writes may be missing.")
     if len(found) > 1 or config.endpoint is not None:
         notes.append("It may lack writes that reached only other members.")
@@ -174,6 +174,12 @@ def _differs(data: MemberData, best: MemberData) -> bool:
 def _describe(data: MemberData) -> str:
     (term, index), history = data.position, data.machine.history
     return f"term {term}, index {index}, revision {history.revision}, {len(history.current)} keys"
+
+
+def _describe_files(data: MemberData) -> str:
+    if data.damage and data.machine.history.current:
+        return f"{data.damage}; before that, {_describe(data)}"
+    return _find_problem(data) or _describe(data)
 
 
 def _from_log(member: str, data: MemberData, notes: list[str]) -> EtcdSource:

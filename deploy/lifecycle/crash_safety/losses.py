@@ -52,6 +52,10 @@ def find_losses(layout: Layout, config: ClusterConfig) -> list[Loss]:
     from argosy.deploy.lifecycle.credentials import root_keys  # The supervisor needs no cryptography package.
 
     found = root_keys.find_losses(layout, real_host()) if config.has_control_plane else []
+    if found and config.endpoint is not None:
+        from argosy.deploy.lifecycle.credentials import shared_keys
+
+        found = shared_keys.forbid_accepting(layout, config, found)
     found += _find_lost_identity(layout, config)
     in_flags = _list_files_in_flags(layout, config)
     for path in sorted({*inventory.list_recorded(layout), *_list_present(layout), *in_flags}):
@@ -125,13 +129,17 @@ def record_files(layout: Layout, config: ClusterConfig) -> None:
 
 
 def resolve_accepted(layout: Layout, config: ClusterConfig, paths: Sequence[str]) -> list[str]:
-    """Return the lost files at or below the paths that a user accepts. Raises ValueError for a path without any."""
-    lost = [loss.path for loss in find_losses(layout, config) if loss.can_accept]
+    """Return the lost files at or below the paths that a user accepts. Raises ValueError if one cannot be."""
+    lost = find_losses(layout, config)
     accepted = []
     for path in (os.path.normpath(os.path.join(layout.state_dir, path)) for path in paths):
-        if not (below := [item for item in lost if Path(item).is_relative_to(path)]):
-            raise ValueError(f"--accept-loss {path}: nothing there is lost, or the cluster cannot start without it")
-        accepted += below
+        if not (below := [loss for loss in lost if Path(loss.path).is_relative_to(path)]):
+            raise ValueError(f"--accept-loss {path}: nothing there is lost")
+        if needed := [loss for loss in below if not loss.can_accept]:
+            raise ValueError(
+                f"--accept-loss {path}: the cluster cannot start without it: {LostFilesError(layout, needed)}"
+            )
+        accepted += [loss.path for loss in below]
     return list(dict.fromkeys(accepted))
 
 

@@ -26,6 +26,12 @@ def test_the_most_advanced_log_of_a_majority_is_chosen() -> None:
         ([log(1, 9)], "only 1 of its 3 members.*--member etcd-1"),
         ([log(1, 1, keys=0), log(1, 9), log(1, 9, damage="cut short")], "only 1 of its 3 .*--member etcd-2"),
         ([log(1, 9, damage="cut short")], "cut short.*--member etcd-1 --salvage"),
+        (
+            [log(1, 9), log(2, 30, damage="cut short")],
+            "before that, term 2, index 30.*--member etcd-2 --salvage --name",
+        ),
+        ([log(2, 30, damage="cut short"), log(2, 30)], "--member etcd-2 --name"),
+        ([log(1, 9, damage="cut short"), log(1, 12, damage="cut short")], "--member etcd-2 --salvage --name"),
         ([log(1, 1, keys=0)], "holds no keys.*Nothing can be saved"),
         ([log(1, 9, keys=30), log(1, 9), log(1, 9)], "different data"),
     ],

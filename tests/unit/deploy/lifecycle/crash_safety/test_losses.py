@@ -13,7 +13,9 @@ from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.crash_safety import disk_losses, losses, stopped_files
 from argosy.deploy.lifecycle.crash_safety.inventory import LostFilesError
 from argosy.deploy.lifecycle.credentials import root_keys
-from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
+from argosy.deploy.lifecycle.store import control_planes
+from argosy.deploy.lifecycle.store.control_planes import ControlPlaneMachine
+from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock, real_host
 from argosy.wire import pki_checks
@@ -130,6 +132,22 @@ def test_a_stored_inventory_names_what_is_lost(site: Layout, config: ClusterConf
 def test_a_file_that_is_not_lost_cannot_be_given_up(site: Layout, config: ClusterConfig) -> None:
     with pytest.raises(ValueError, match="nothing there is lost"):
         losses.resolve_accepted(site, config, ["pki/ca.key"])
+
+
+@pytest.mark.parametrize("name", ROOT_KEYS)
+def test_a_key_that_control_planes_share_cannot_be_given_up_on_one(
+    site: Layout, config: ClusterConfig, name: str
+) -> None:
+    shared = replace(config, address="192.0.2.1", endpoint=ControlPlaneEndpoint("192.0.2.100", 6443), stores=1)
+    os.unlink(path := f"{site.pki_dir}/{name}")
+    assert losses.resolve_accepted(site, shared, [path]) == [path]
+    planes = [ControlPlaneMachine(f"192.0.2.{number}", f"etcd-{number}") for number in (1, 2)]
+    control_planes.save_cached_planes(site, planes)
+    with pytest.raises(ValueError, match=f"{name} is missing.*Copy it from another control plane"):
+        losses.resolve_accepted(site, shared, [site.pki_dir])
+    with pytest.raises(LostFilesError) as raised:
+        losses.check_files(site, shared)
+    assert "--accept-loss" not in str(raised.value)
 
 
 def test_a_policy_may_be_edited_but_not_cut_short(site: Layout, config: ClusterConfig) -> None:
