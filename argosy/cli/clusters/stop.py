@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-from typing import TYPE_CHECKING
+import sys
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -23,18 +24,29 @@ def register(app: typer.Typer) -> None:
     app.command("stop")(stop)
 
 
-def stop(name: NameOption = DEFAULT_NAME) -> None:
+def stop(
+    name: NameOption = DEFAULT_NAME,
+    force: Annotated[
+        bool, typer.Option("--force", help="Stop even if a process holds the only copy of data whose file is lost.")
+    ] = False,
+) -> None:
     """Stop a cluster and keep its data.
 
     Objects, volumes and images are kept. Pod faults are healed, and pods get up to 30 seconds to terminate.
     """
     from argosy.base.well_known import cluster_name_flag
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.crash_safety import accidents, restart_check
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
     namespaces.enter_if_rootless(layout)
+    if not force and launch.is_running(layout):
+        restart_check.check_stop_loses_nothing(layout, launch.require_config(layout))
     if config := stop_cluster(layout):
+        if lost := accidents.describe_lost_files(layout, config):
+            print(f"Warning: {lost}", file=sys.stderr)
         again = "to start it again" if not config.in_memory else "to start it again, empty: its data was in memory"
         print(f"Run `{program_name()} start{cluster_name_flag(name)}` {again}.")
 

@@ -123,6 +123,8 @@ def _check_cluster_works(
         )
     if any(problem.is_divergence for problem in etcd_problems):
         raise divergence.DivergedError(divergence.DIVERGENCE)
+    if unsaved := [problem.members[0] for problem in etcd_problems if problem.is_unsaved]:
+        raise launch.LaunchError(f"the files of {', '.join(unsaved)} are damaged, so do not stop the cluster")
     if any(problem.is_lost_quorum for problem in etcd_problems):
         raise launch.LaunchError("etcd has no quorum, so the cluster serves no requests")
     if config.endpoint is not None and config.endpoint.is_virtual and report["endpoint_state"] == "Unreachable":

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from argosy.base.errors import UserError
 from argosy.deploy.join import bootstrap
 from argosy.deploy.lifecycle.crash_safety import losses
-from argosy.deploy.lifecycle.store import control_planes, damaged_members, stale_plane
+from argosy.deploy.lifecycle.store import control_planes, damaged_members, running_members, stale_plane
 from argosy.deploy.machine import address_change, wrong_clock
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import Layout, etcd_member_name
+from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
 
 
@@ -54,7 +54,7 @@ def describe_lost_files(layout: Layout, config: ClusterConfig) -> str:
 
 def describe_damaged_members(layout: Layout, config: ClusterConfig) -> list[str]:
     """Return the damage and the way back for each etcd member of a stopped cluster that would refuse to start."""
-    names = [etcd_member_name(item.number) for item in config.etcd_members]
+    names = running_members.list_local_members(config)
     return list(damaged_members.find_damaged_members(layout, config, names).values())
 
 

@@ -25,22 +25,28 @@ def find_damaged_members(layout: Layout, config: ClusterConfig, names: Collectio
 
     This reads their whole data directories, so name only members that are down.
     """
+    found = find_damage(layout, config, names)
+    return {
+        name: f"{name} refuses to start on damaged data: {damage}. {_advise(layout, config, name, found)}"
+        for name, damage in found.items()
+    }
+
+
+def find_damage(layout: Layout, config: ClusterConfig, names: Collection[str]) -> dict[str, str]:
+    """Return why each of the named members on this machine would refuse to start, if it would. They may run."""
     if not names or config.in_memory or config.etcd_servers or not config.has_control_plane:
         return {}
+    from argosy.etcd import data_dir
     from argosy.etcd.config import Config
-    from argosy.etcd.data_dir import find_damage
 
     topology = build_host_topology(config, HostDnsConfig()) if config.api_only else build_topology(layout, config)
     found = {}
     for process in processes.control_plane_processes(layout, config, topology):
         if process.kind == "etcd" and process.name in names:
             with contextlib.suppress(OSError), _without_logs():
-                if damage := find_damage(parse(Config, "etcd", "", process.arguments[3:])):
+                if damage := data_dir.find_damage(parse(Config, "etcd", "", process.arguments[3:])):
                     found[process.name] = damage
-    return {
-        name: f"{name} refuses to start on damaged data: {damage}. {_advise(layout, config, name, found)}"
-        for name, damage in found.items()
-    }
+    return found
 
 
 def check_not_damaged(layout: Layout, config: ClusterConfig) -> None:
@@ -61,35 +67,37 @@ def _without_logs() -> Iterator[None]:
         logging.disable(level)
 
 
+def find_backup_flags(layout: Layout, config: ClusterConfig) -> str:
+    """Return the flags with which `argosy backup` saves the fullest copy on this machine, or "" if there is none."""
+    from argosy.deploy.lifecycle.store import member_logs
+
+    with contextlib.suppress(OSError, UserError), _without_logs():
+        return member_logs.format_backup_flags(member_logs.read_local_members(layout, config))
+    return ""
+
+
 def _advise(layout: Layout, config: ClusterConfig, name: str, damaged: Collection[str]) -> str:
     which = cluster_name_flag(layout.name)
     keep = f"copy {layout.stores_dir} elsewhere"
-    restore = f"then {keep}, and run `argosy down{which}` and `argosy restore FILE{which}`"
-    disks = " --with-disks" if config.nodes else ""
-    salvage = (
-        f"If you have an intact copy of the file, put it back. Otherwise save what is left with `argosy backup FILE "
-        f"--member {name} --salvage{disks}{which}`, or choose an earlier backup; {restore}"
-    )
     if config.endpoint is not None:
         from argosy.deploy.lifecycle.store import control_planes
 
-        if len(control_planes.load_cached_planes(layout, config)) == 1:
-            return salvage
-        return (
-            f"If a majority of the control planes still runs, replace this one: {keep}, run "
-            f"`argosy down{which}` here, and join the machine again. Otherwise save an intact one first, with "
-            f"`argosy backup FILE --member MEMBER{which}` on its machine, and restore that backup"
-        )
+        if len(control_planes.load_cached_planes(layout, config)) > 1:
+            return (
+                f"If a majority of the control planes still runs, replace this one: {keep}, run "
+                f"`argosy down{which}` here, and join the machine again. Otherwise run `argosy backup FILE{which}` "
+                "on each, which shows what it holds and how to save that, and restore the one that holds the most"
+            )
     voters = [etcd_member_name(item.number) for item in config.etcd_members if item.serves]
-    intact = [voter for voter in voters if voter not in damaged]
-    if 2 * len(intact) > len(voters):
+    if 2 * sum(voter not in damaged for voter in voters) > len(voters):
         return (
             f"Run `argosy store replace {name}{which}` to copy the data from the other members. That deletes "
             f"{layout.etcd_data_dir(name)}, so save it first"
         )
-    if intact:
-        return (
-            f"Too few members are intact to replace it. Save the data with `argosy backup FILE --member "
-            f"{intact[0]}{disks}{which}`, {restore}"
-        )
-    return salvage
+    flags, disks = find_backup_flags(layout, config), " --with-disks" if config.nodes else ""
+    save = f"save what is left with `argosy backup FILE {flags}{disks}{which}`, or " if flags else ""
+    return (
+        f"{'Too few members are intact to replace it. ' if len(voters) > 1 else ''}If you have an intact copy of the "
+        f"file, put it back. Otherwise {save}choose an earlier backup; then {keep}, and run `argosy down{which}` and "
+        f"`argosy restore FILE{which}`"
+    )

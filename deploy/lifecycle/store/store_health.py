@@ -7,19 +7,20 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from argosy.base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
-from argosy.deploy.lifecycle.store import damaged_members
+from argosy.deploy.lifecycle.store import damaged_members, running_members
 from argosy.deploy.lifecycle.store.divergence import DIVERGENCE_ALARM, describe_divergence, fetch_diverged_copies
 from argosy.deploy.lifecycle.store.member_calls import ALARM_PATTERN, fetch_statuses
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout, etcd_member_name
-from argosy.etcd.errors import DISK_FULL_STATUS
+from argosy.etcd.errors import DISK_FULL_STATUS, LOST_FILES_STATUS
 from argosy.pb import etcd_pb2 as pb
 
 ELECTION_TIMEOUT_S: Final = 3.0
@@ -30,7 +31,7 @@ _FULL_DISK_BYTES: Final = 16 * _MIB
 
 @dataclass(frozen=True)
 class EtcdProblem:
-    """A reason why etcd rejects writes, such as an alarm or a lost quorum, with the names of the affected members."""
+    """Something that is or was wrong with etcd, such as an alarm or a lost quorum, with the affected members."""
 
     members: tuple[str, ...]
     """The affected members."""
@@ -38,18 +39,29 @@ class EtcdProblem:
     is_divergence: bool = False
     is_lost_quorum: bool = False
     is_damage: bool = False
+    is_unsaved: bool = False
+    """Whether a running member holds data that its files lack."""
 
 
 def find_problems(layout: Layout, config: ClusterConfig) -> list[EtcdProblem]:
-    """Return etcd's problems. There are none if it is remote, in the API server's process, or not started yet."""
+    """Return etcd's problems. There are none if it is remote or not started yet."""
     statuses = fetch_statuses(layout, config)
+    suspects = {name for name, status in statuses.items() if status and LOST_FILES_STATUS in status.errors}
+    suspects.update(running_members.list_without_log(layout, config))
+    unsaved = running_members.find_unsaved_members(layout, config, suspects)
+    problems = [EtcdProblem((name,), text, is_damage=True, is_unsaved=True) for name, text in unsaved.items()]
+    problems += [EtcdProblem((), text) for text in running_members.describe_rewritten_files(layout, config)]
     if not statuses:
-        return []
+        return problems
     if 2 * sum(status is not None for status in statuses.values()) > len(statuses) and not _has_leader(statuses):
         # A majority without a leader is usually in an election.
         wait_until(lambda: _has_leader(fetch_statuses(layout, config)), ELECTION_TIMEOUT_S, 0.2)
         statuses = fetch_statuses(layout, config) or statuses
-    problems = list(diagnose_statuses(statuses, is_builtin=not config.etcd_servers, cluster=layout.name))
+    # A member that is down, or has just restarted, may hold more than any member reports.
+    find_flags = partial(damaged_members.find_backup_flags, layout, config) if config.endpoint is None else str
+    problems += diagnose_statuses(
+        statuses, is_builtin=not config.etcd_servers, cluster=layout.name, find_backup_flags=find_flags
+    )
     if copies := fetch_diverged_copies(layout, config, statuses):
         problems.insert(0, EtcdProblem(tuple(copies), describe_divergence(copies, layout.name), is_divergence=True))
     silent = [name for name, status in statuses.items() if status is None]
@@ -68,12 +80,13 @@ def _has_leader(statuses: Mapping[str, pb.StatusResponse | None]) -> bool:
     return any(status is not None and status.leader for status in statuses.values())
 
 
-def advise_on_lost_quorum(survivor: str, cluster: str) -> str:
-    """Return the advice for a lost majority, which begins by saving the member `survivor`."""
+def _advise_on_lost_quorum(answers: Mapping[str, pb.StatusResponse], flags: str, cluster: str) -> str:
+    """Return the advice for a lost majority. Without the backup's `flags`, it names the most advanced survivor."""
+    flags = flags or f"--member {max(answers, key=lambda name: answers[name].raftIndex, default='MEMBER')}"
     which = cluster_name_flag(cluster)
     return (
         f"Bring the other members back. If the majority is lost for good, save what is left with `argosy backup FILE "
-        f"--member {survivor}{which}` before you delete anything, and then restore that file"
+        f"{flags}{which}` before you delete anything, and then restore that file"
     )
 
 
@@ -93,17 +106,22 @@ def _find_full_disks(
 
 
 def diagnose_statuses(
-    found: Mapping[str, pb.StatusResponse | None], *, is_builtin: bool, cluster: str = DEFAULT_CLUSTER_NAME
+    found: Mapping[str, pb.StatusResponse | None],
+    *,
+    is_builtin: bool,
+    cluster: str = DEFAULT_CLUSTER_NAME,
+    find_backup_flags: Callable[[], str] = str,
 ) -> Iterator[EtcdProblem]:
     """Yield the problems in the members' statuses, where None means no response.
 
     `is_builtin` is False for external etcd. Members that differ are left to `describe_divergence`.
+    `find_backup_flags` returns the flags that save the fullest copy, or "" if the statuses must decide.
     """
     answers = {name: status for name, status in found.items() if status is not None}
     alone = tuple(name for name, answer in answers.items() if not answer.leader)
     if len(alone) == len(answers) or 2 * len(answers) <= len(found):
         text = f"{len(answers)} of its {len(found)} members respond, and they have no quorum"
-        advice = f". {advise_on_lost_quorum(next(iter(answers), 'MEMBER'), cluster)}" if is_builtin else ""
+        advice = f". {_advise_on_lost_quorum(answers, find_backup_flags(), cluster)}" if is_builtin else ""
         yield EtcdProblem(alone, f"etcd rejects writes: {text}{advice}", is_lost_quorum=True)
     elif alone:
         yield EtcdProblem(alone, f"{', '.join(alone)} cannot reach the other etcd members, which keep working")

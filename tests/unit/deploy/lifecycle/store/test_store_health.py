@@ -73,3 +73,11 @@ def test_member_with_a_problem_is_unhealthy(capsys: pytest.CaptureFixture[str]) 
     assert [item["healthy"] for item in report["processes"]] == [True, False, True]
     status._print(report)
     assert "\netcd rejects writes: it is full\n" in capsys.readouterr().out
+
+
+def test_the_advice_for_a_lost_quorum_names_the_copy_that_holds_the_most() -> None:
+    found = {"etcd-1": pb.StatusResponse(raftIndex=5), "etcd-2": pb.StatusResponse(raftIndex=9), "etcd-3": None}
+    (problem,) = diagnose_statuses(found, is_builtin=True)
+    assert "--member etcd-2`" in problem.text
+    (problem,) = diagnose_statuses(found, is_builtin=True, find_backup_flags=lambda: "--member etcd-3 --salvage")
+    assert "--member etcd-3 --salvage`" in problem.text
