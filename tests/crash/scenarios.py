@@ -14,6 +14,7 @@ from typing import Any
 
 import yaml
 
+from argosy.deploy.images.pull_cache import blobs
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import user_kubeconfigs
 from argosy.deploy.lifecycle.store import store_members
@@ -34,13 +35,17 @@ from tests.e2e import clients
 SMALL = "up --nodes 1 --stores 1 --no-uplink --store-disk 256Mi --port {port}"
 API_ONLY = "up --api-only --port {port} --hollow-nodes 1 --manifests {in}/objects.yaml"
 JOIN = "join {server} --token {token} --node-name joined"
+SAVE_TEMPLATE = "template save {template}"
+IMPORT_TEMPLATE = "template import {template} {in}/export"
+REMOVE_TEMPLATE = "template remove {template}"
+EXPORT_TEMPLATE = (SAVE_TEMPLATE, "template export {template} {in}/export")
 VIRTUAL_IP = "10.9.0.100"
 
 READ_ONLY = {
     "addons list", "chaos status", "clusters", "doctor", "export logs", "image list", "logs", "node list",
     "recording show", "service url", "status", "store get", "store keys", "store members", "store watch",
     "token list", "ui", "why", "help", "version", "container health", "container kubeconfig", "container recording",
-    "image cache list", "image store list", "template export", "template list",
+    "image cache list", "image store list", "template list",
 }  # fmt: skip
 """The commands that change no cluster."""
 NOT_SWEPT = {
@@ -51,10 +56,6 @@ NOT_SWEPT = {
     "store keep": "Its start state takes minutes to make. test_diverged_members.py kills it at each stage instead.",
     "upgrade": "It waits for each node's drain. test_upgrade.py kills and resumes it instead.",
     "container run": "It runs `up`, `start` and `stop`. The image's tests stop and kill its container instead.",
-    "template save": "It changes the cluster as `stop` and `start` do, and the template appears with one rename.",
-    "template import": "The template appears with one rename, and no cluster is involved.",
-    "template remove": "The template goes with one rename, and no cluster is involved.",
-    "image cache prune": "It deletes what can be pulled again, and no cluster is involved.",
     "image store prune": "Each entry goes with one rename, and nodes keep their links.",
     "chaos corrupt": "It damages the user's files on purpose, and keeps no state.",
     "chaos test": "It only injects faults that other commands also inject, and each of them expires by itself.",
@@ -214,6 +215,40 @@ def certificates_are_renewed(site: Site) -> None:
         assert end_s - begin_s > 86_400
 
 
+def template_state(site: Site) -> str:
+    """Return the state of the site's template in `argosy template list`, or `absent`."""
+    listed = json.loads(site.ask("template", "list", "-o", "json")[1])["templates"]
+    return next((item["state"] for item in listed if item["name"] == site.name), "absent")
+
+
+def follow_template_advice(site: Site) -> None:
+    """Start a cluster that a killed save has left stopped, and remove a template that is listed as incomplete."""
+    if site.listed_as() != "running":
+        site.run("start")
+    if template_state(site) == "incomplete":
+        site.run(REMOVE_TEMPLATE)
+
+
+def templating(line: str, undo: Sequence[str] = (), **named: Any) -> Scenario:
+    return Scenario(line, undo, observe=template_state, settle=follow_template_advice, **named)
+
+
+def remove_export(site: Site) -> None:
+    Path(site.values["in"], "export").unlink()
+
+
+def fill_pull_cache(site: Site) -> None:
+    """Give the site's own cache a blob and an abandoned download."""
+    for directory in ("blobs/sha256/ab/abcd", "repositories/app/_uploads/1"):
+        path = site.directory / "cache/pulled/one.test/docker/registry/v2" / directory / "data"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("content")
+
+
+def is_pull_cache_empty(site: Site) -> bool:
+    return not blobs.list_blobs(str(site.directory / "cache/pulled"))
+
+
 def unpack_stored(site: Site) -> None:
     shutil.copytree(site.directory / "in" / "cluster", site.layout.state_dir, symlinks=True)
 
@@ -280,6 +315,15 @@ ALL = [
         reports=False,
     ),
     Scenario("backup {out}/saved", [remove_output]),
+    templating(SAVE_TEMPLATE, [REMOVE_TEMPLATE], verify=exec_works),
+    templating(
+        IMPORT_TEMPLATE, [REMOVE_TEMPLATE], prepare=[*EXPORT_TEMPLATE, REMOVE_TEMPLATE], restore=[remove_export]
+    ),
+    templating(f"{IMPORT_TEMPLATE} --replace", prepare=EXPORT_TEMPLATE, restore=[REMOVE_TEMPLATE, remove_export]),
+    templating(REMOVE_TEMPLATE, [IMPORT_TEMPLATE], prepare=EXPORT_TEMPLATE, restore=[REMOVE_TEMPLATE, remove_export]),
+    Scenario(
+        "template export {template} {out}/saved", [remove_output], prepare=[SAVE_TEMPLATE], restore=[REMOVE_TEMPLATE]
+    ),
     fault("pause scheduler-1 --for 1h"),
     fault("partition node-1"),
     fault("loss node-1 --percent 1"),
@@ -318,6 +362,24 @@ ALL = [
         ["down"],
         prepare=[SMALL, "image load {in}/image.tar", "backup {in}/backup", "down"],
         site="empty",
+    ),
+    templating(
+        f"{SAVE_TEMPLATE} --replace", prepare=[API_ONLY, SAVE_TEMPLATE], restore=[REMOVE_TEMPLATE], site="empty"
+    ),
+    Scenario(
+        "up --template {template} --port {port}",
+        ["down"],
+        prepare=[SMALL, f"{SAVE_TEMPLATE} --no-start", "down"],
+        restore=[REMOVE_TEMPLATE],
+        site="empty",
+    ),
+    Scenario(
+        "image cache prune",
+        [fill_pull_cache],
+        prepare=[fill_pull_cache],
+        site="own_cache",
+        observe=is_pull_cache_empty,
+        reports=False,
     ),
     Scenario(
         "start", ["down", unpack_stored], prepare=[unpack_stored], site="stored", label="start of a stored format"

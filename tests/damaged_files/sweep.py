@@ -3,6 +3,8 @@
 Each command must succeed with nothing lost, or fail with the file's name and a way back. Most damage is repaired, so
 many trials share one start. Those that a refusal names, and the halves of a batch that fails, run again apart.
 
+The phases are `stopped`, `running` for the runtime files of a running cluster, and `live` for its state (`live.py`).
+
 `python -m tests.damaged_files.sweep PROFILE PHASE [PATTERN]` runs in an empty working directory, and needs mount,
 network and PID namespaces of its own. The pattern selects trials by the text that is printed for them.
 """
@@ -23,14 +25,14 @@ from argosy.deploy.spec import live_processes
 from argosy.deploy.spec.entries import Area
 from argosy.objects.errors import ApiError
 from argosy.testing import CommandFailed
-from tests.damaged_files import trials
+from tests.damaged_files import live, trials
 from tests.damaged_files.damage import Damage
+from tests.damaged_files.refusals import find_named, is_refusal
 from tests.damaged_files.site import Site
 from tests.damaged_files.trials import Trial
 
 FAULT = "chaos slow-disk etcd-1 --by 1ms"
 BACKUP = "/var/tmp/backup"
-_WAY_BACK = re.compile(r"`argosy |[Pp]ut (it |a valid copy|back)|delete it|an earlier backup")
 _FAILURES = (AssertionError, CommandFailed, ApiError, OSError)
 
 
@@ -71,6 +73,18 @@ class Sweep:
                 self._report_failure(trial, error)
                 self._site.reset()
 
+    def damage_live_state(self, waiting: list[Trial]) -> None:
+        """Damage the state directory under the running cluster, in batches."""
+        while waiting:
+            batch = trials.take_batch(waiting)
+            waiting = [trial for trial in waiting if trial not in batch]
+            try:
+                live.run_batch(self._site, batch, self._report)
+            except _FAILURES as error:
+                self._report_failure(batch[0], f"together with {', '.join(map(str, batch[1:])) or 'none'}: {error}")
+                self._site.reset()
+                self._site.must("start")
+
     def _prepare_running(self, trial: Trial) -> None:
         if not launch.is_running(self._site.layout):
             self._site.must("start")
@@ -88,7 +102,7 @@ class Sweep:
             self._damage(batch)
             started = self._site.run("start")
             # A warning foretells that later commands refuse, which would hide the other trials as well.
-            if len(batch) > 1 and (named := _find_named(started.stdout, batch)):
+            if len(batch) > 1 and (named := find_named(started.stdout, batch)):
                 for trial in named:
                     self._run_batch([trial])
                 return [trial for trial in batch if trial not in named]
@@ -115,9 +129,9 @@ class Sweep:
             Damage.DELETE.apply(images)  # Only a node without images reads the cache.
 
     def _finish(self, batch: Sequence[Trial], started: subprocess.CompletedProcess[str]) -> None:
-        if is_refused := _is_refusal("start", started, batch):
+        if is_refused := is_refusal("start", started, batch):
             done = self._site.run("status")
-            assert "is not running" in done.stdout or _is_refusal("status", done, batch), done.stdout
+            assert "is not running" in done.stdout or is_refusal("status", done, batch), done.stdout
         else:
             self._site.check_serves_everything()
             self._run("status", batch)
@@ -128,7 +142,7 @@ class Sweep:
         self._report("refused" if is_refused else "started, backup refused" if is_incomplete else "repaired", batch)
 
     def _run(self, command: str, batch: Sequence[Trial]) -> bool:
-        return _is_refusal(command, self._site.run(command), batch)
+        return is_refusal(command, self._site.run(command), batch)
 
     def _back_up(self, batch: Sequence[Trial]) -> bool:
         """Return whether `backup` refuses, and check the file if it does not."""
@@ -155,29 +169,11 @@ def _list_helpers(site: Site) -> set[int]:
     return {pid for pid, name in live_processes.list_by_log(site.layout).items() if name == "chaos"}
 
 
-def _is_refusal(command: str, done: subprocess.CompletedProcess[str], batch: Sequence[Trial]) -> bool:
-    """Return whether a command failed, and assert that it then names a damaged file and a way back."""
-    assert "Traceback" not in done.stdout, f"{command}: {done.stdout}"
-    if done.returncode:
-        assert _find_named(done.stdout, batch), f"{command} does not name the file: {done.stdout}"
-        assert _WAY_BACK.search(done.stdout), f"{command} gives no way back: {done.stdout}"
-    return bool(done.returncode)
-
-
-def _find_named(output: str, batch: Sequence[Trial]) -> list[Trial]:
-    """Return the trials whose path, a path below it or its emptied directory is in an output, apart from notes."""
-    text = "\n".join(line for line in output.splitlines() if not line.startswith("Note: "))
-
-    def is_named(path: Path) -> bool:
-        is_last = any(f"{path.parent} {problem}" in text for problem in ("is empty", "has no log"))
-        return is_last or bool(re.search(re.escape(str(path)) + r"(?![\w-]|\.\w)", text))
-
-    # Nothing but a fault's record has its number, so its directory is named instead.
-    return [trial for trial in batch if is_named(trial.path.parent if trial.path.suffix == ".fault" else trial.path)]
-
-
 def _select(site: Site, phase: str) -> list[Trial]:
     """Return a phase's trials. The cluster with disks adds only their images to what the plain one has."""
+    if phase == "live":
+        site.must("start")
+        return live.list_trials(site)
     if phase == "running":
         site.must("start")
         if site.profile == "plain":
@@ -208,6 +204,11 @@ def main(profile: str, phases: str, pattern: str = "") -> int:
     _mount_private_directories()
     site = Site(profile)
     sweep = Sweep(site)
+    phases_by_name = {
+        "stopped": sweep.damage_stopped_cluster,
+        "running": sweep.damage_running_cluster,
+        "live": sweep.damage_live_state,
+    }
     try:
         site.create()
         for phase in phases.split(","):
@@ -215,7 +216,7 @@ def main(profile: str, phases: str, pattern: str = "") -> int:
             chosen = [trial for trial in _select(site, phase) if re.search(pattern, f"{phase} {trial}")]
             assert chosen, "no trial was selected"
             print(f"{len(chosen)} trials on the {phase} {profile} cluster", flush=True)
-            (sweep.damage_running_cluster if phase == "running" else sweep.damage_stopped_cluster)(chosen)
+            phases_by_name[phase](chosen)
     finally:
         with contextlib.suppress(cleanup.CleanupError):  # The namespaces end with this process, but cgroups do not.
             cleanup.remove_processes_and_network(site.layout)

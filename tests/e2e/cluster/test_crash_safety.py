@@ -59,12 +59,14 @@ def prepare_site(directory: Path, name: str = "", namespace: str = "") -> Iterat
     """Yield a site with the scenarios' input files, and remove its cluster at the end."""
     site = Site(name or "crash-" + RealRng().token(3).hex(), directory, namespace)
     site.values["port"] = str(free_ports(1)[0])
+    site.values["template"] = site.name
     (directory / "in" / "objects.yaml").write_text(json.dumps(OBJECTS))
     (directory / "in" / "image.tar").write_bytes(oci.build_archive([IMAGE]))
     try:
         yield site
     finally:
         site.run("down --force")
+        site.launch(scenarios.REMOVE_TEMPLATE)  # There is one only if a scenario has failed.
         if not name:
             shutil.rmtree(site.layout.log_dir, ignore_errors=True)
 
@@ -91,6 +93,14 @@ def small(shared: Site) -> Site:
         shared.run(f"{scenarios.SMALL} --manifests {pod}")
         scenarios.kubectl(shared, "wait", "pod/sleeper", "--for=condition=Ready", "--timeout=60s")
     return shared
+
+
+@pytest.fixture
+def own_cache(tmp_path: Path) -> Iterator[Site]:
+    """Yield a site without a cluster, whose commands leave this machine's cache alone."""
+    with prepare_site(tmp_path) as site:
+        site.constants["argosy.deploy.spec.layout:CACHE_ROOT"] = str(tmp_path / "cache")
+        yield site
 
 
 @pytest.fixture

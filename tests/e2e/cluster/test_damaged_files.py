@@ -22,13 +22,16 @@ pytestmark = [
 ]
 SAMPLE = (
     r"stopped (delete state/pki/ca\.|empty state/(pki/dns\.key|cluster\.json)|"
-    r"cut short (state/images/builtin|state/.*/meta\.db|run/controls/..ctl))|running delete run/control\.sock"
+    r"cut short (state/images/builtin|state/.*/meta\.db|run/controls/..ctl))|running delete run/control\.sock|"
+    r"live delete state/(pki/sa\.key|stores/.*\.wal)"
 )
 PARTS = [
     *(("plain", "stopped", f"stopped {damage.value}") for damage in Damage),
     ("plain", "running", ""),
     ("disks", "stopped,running", ""),
     ("api-only", "running", ""),
+    ("plain", "live", ""),
+    ("api-only", "live", ""),
 ]
 
 
@@ -44,7 +47,7 @@ def run_in_container(directory: Path, script: str, *arguments: str) -> None:
 @pytest.mark.parametrize(
     "arguments",
     [
-        pytest.param(("plain", "stopped,running", SAMPLE), id="sample"),
+        pytest.param(("plain", "stopped,running,live", SAMPLE), id="sample"),
         *(
             pytest.param(part, id="-".join(part), marks=[pytest.mark.soak, pytest.mark.timeout(3600)])
             for part in PARTS
