@@ -118,7 +118,7 @@ class Options:
         str,
         typer.Option(
             help="Run transactions at this level, and report the anomalies that it forbids: read-uncommitted, "
-            "read-committed, repeatable-read or serializable."
+            "read-committed, repeatable-read, serializable or strict-serializable."
         ),
     ] = ""
     check_as: Annotated[str, typer.Option(help="Check the transactions against this level instead.")] = ""

@@ -122,7 +122,10 @@ class ChaosTestOptions:
         if self.check_as and not self.isolation:
             raise FaultError("--check-as needs --isolation, which is the level that the transactions request")
         if self.isolation and self.linearizable:
-            raise FaultError("--linearizable checks single writes and reads, so it cannot be used with --isolation")
+            raise FaultError(
+                "--linearizable checks single writes and reads, so it cannot be used with --isolation; "
+                "for transactions, use --isolation strict-serializable"
+            )
         self._validate_faults()
         self._validate_changes()
 

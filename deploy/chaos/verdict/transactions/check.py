@@ -11,6 +11,7 @@ from argosy.deploy.chaos.verdict.transactions.dependencies import Dependencies
 from argosy.deploy.chaos.verdict.transactions.internal import check_own_steps
 from argosy.deploy.chaos.verdict.transactions.levels import FORBIDDEN, TITLES
 from argosy.deploy.chaos.verdict.transactions.model import Findings, IsolationCheck, Transaction
+from argosy.deploy.chaos.verdict.transactions.real_time import list_real_time_findings
 from argosy.deploy.chaos.verdict.transactions.versions import (
     FinalLists,
     KeyHistory,
@@ -53,6 +54,8 @@ def check_isolation(
     remaining -= dependencies.inferences
     search = CycleSearch(dependencies, forbidden, max(0, remaining))
     for finding in search.list_findings():
+        findings.add(finding)
+    for finding in list_real_time_findings(dependencies) if "real-time" in forbidden else ():
         findings.add(finding)
     contended = {each.number for history in keys for each in _list_contended(history) if each.client >= 0}
     check = IsolationCheck(level, sum(each.client >= 0 for each in acknowledged), len(contended))

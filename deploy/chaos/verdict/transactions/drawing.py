@@ -57,7 +57,7 @@ def lay_out(finding: Finding) -> list[Box]:
             Line(first_y + LINE_HEIGHT * row, text, step.key in keys)
             for row, (step, text) in enumerate(zip(transaction.steps, list_steps(transaction), strict=True))
         ]
-        arrow = f"{edge.kind}, {edge.key}"
+        arrow = f"{edge.kind}, {edge.key}" if edge.key else edge.kind
         if index == MAX_DRAWN - 2 and count > MAX_DRAWN:
             arrow = f"through {count - MAX_DRAWN:,} more"
         bottom = top + 2 * PADDING + LINE_HEIGHT * (1 + len(lines))

@@ -21,6 +21,7 @@ FORBIDDEN: Final[dict[str, frozenset[FindingKind]]] = {
     # PostgreSQL implements this level as snapshot isolation. Adya's definition would also forbid G2.
     "repeatable-read": _SNAPSHOT,
     "serializable": _SNAPSHOT.union(("G2",)),
+    "strict-serializable": _SNAPSHOT.union(("G2", "real-time")),
 }
 TITLES: Final[dict[FindingKind, str]] = {
     "G0": "G0 (write cycle)",
@@ -30,6 +31,7 @@ TITLES: Final[dict[FindingKind, str]] = {
     "G-single": "G-single (read skew)",
     "G-nonadjacent": "G-nonadjacent (G2 without two rw edges in a row)",
     "G2": "G2 (write skew)",
+    "real-time": "a violation of real-time order",
     "lost-update": "lost update",
     "non-repeatable-read": "non-repeatable read",
     "internal": "internal inconsistency",
@@ -51,5 +53,5 @@ def parse_level(text: str, flag: str) -> str:
 
 
 def spell_in_sql(level: str) -> str:
-    """Return a level as SQL spells it, such as `REPEATABLE READ`."""
-    return level.replace("-", " ").upper()
+    """Return a level as SQL spells it, such as `REPEATABLE READ`. SQL has no level above `SERIALIZABLE`."""
+    return level.removeprefix("strict-").replace("-", " ").upper()

@@ -18,6 +18,7 @@ FindingKind = Literal[
     "G-single",
     "G-nonadjacent",
     "G2",
+    "real-time",
     "lost-update",
     "non-repeatable-read",
     "internal",
@@ -70,6 +71,7 @@ class Edge(msgspec.Struct):
     target: int
     kind: str
     key: str
+    """The list that shows the dependency. It is empty for an edge of real time."""
     text: str
 
 

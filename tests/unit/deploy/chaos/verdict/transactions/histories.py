@@ -69,15 +69,17 @@ class Database:
 
     def _transact(self, transaction: Transaction, steps: list[Step], is_cut_off: bool) -> Generator[None]:
         own, done, locked_at = defaultdict(list), [], {}
+        # A transaction that only reads may use a replica that lags, which is serializable but not strictly so.
+        is_stale = self.level == "serializable" and all(step.kind == "read" for step in steps)
         for step in steps:
-            now = next(self._clock) if self.level == "read-committed" else transaction.begun
+            now = next(self._clock) if self.level == "read-committed" else transaction.begun - 50 * is_stale
             if step.kind == "append":
                 own[step.key].append(step.value)
                 now = locked_at.setdefault(step.key, now)
             else:
                 visible = [value for value in self.lists[step.key] if self._commit_times[value] < now]
                 step = step._replace(seen=visible + own.get(step.key, []))
-                if self.level == "serializable":
+                if self.level.endswith("serializable") and not is_stale:
                     locked_at[step.key] = now
             done.append(step)
             yield

@@ -51,6 +51,7 @@ def is_possible(history: Sequence[Transaction], final: State | None, level: str)
             extend([*states, apply(states[-1], each.steps)], [other for other in left if other is not each])
             for each in left
             if can_commit(each, states, level)
+            and not (level == "strict-serializable" and any(0 < other.done < each.begun for other in left))
         )
 
     return extend([{key: [] for key in KEYS}], [each for each in history if not each.is_rejected])
@@ -65,7 +66,9 @@ def generate(rng: random.Random) -> tuple[list[Transaction], State]:
             for key in rng.choices(KEYS[: rng.randint(2, 3)], k=rng.randint(1, 3))
         ]
         done, is_rejected = rng.choices([(2, False), (0, False), (0, True)], [12, 1, 1])[0]
-        history.append(Transaction("write", 1, done, is_rejected=is_rejected, number=number, steps=steps))
+        begun = rng.randint(1, 2 + number)
+        done = done and begun + rng.randint(1, 4)
+        history.append(Transaction("write", begun, done, is_rejected=is_rejected, number=number, steps=steps))
         states.append(apply(states[-1], steps if done or rng.random() < 0.4 else ()))
     for number, each in enumerate(history):
         snapshot = rng.choice(states[: number + 1])
@@ -99,4 +102,5 @@ def test_the_verdict_is_that_of_trying_every_order(count: int) -> None:
             if check_isolation(history, {}, level).forbidden:
                 assert not is_possible(history, None, level), (level, history)
     assert seen.keys() >= TITLES.keys() - {"G-nonadjacent"}
-    assert count > seen["passed read-committed"] > seen["passed repeatable-read"] > seen["passed serializable"] > 0
+    assert count > seen["passed read-committed"] > seen["passed repeatable-read"] > seen["passed serializable"]
+    assert seen["passed serializable"] > seen["passed strict-serializable"] > 0

@@ -14,7 +14,7 @@ from argosy.deploy.chaos.verdict.transactions.model import Step, Transaction
 from tests.unit.deploy.chaos.verdict.transactions.histories import Database, parse, parse_final
 
 LEVELS = list(FORBIDDEN)
-UNCOMMITTED, COMMITTED, REPEATABLE, SERIALIZABLE = LEVELS
+UNCOMMITTED, COMMITTED, REPEATABLE, SERIALIZABLE, STRICT = LEVELS
 
 
 @pytest.mark.parametrize(
@@ -45,6 +45,28 @@ def test_an_anomaly_is_forbidden_from_its_level_on(kind: str, weakest: str, text
     for level in LEVELS:
         found = [each.kind for each in check_isolation(parse(*texts), parse_final(final), level).forbidden]
         assert kind in found if LEVELS.index(level) >= LEVELS.index(weakest) else not found, (level, found)
+
+
+@pytest.mark.parametrize(
+    ("texts", "times", "cycle"),
+    [
+        (["x+1", "x="], [(1, 2), (3, 4)], [1, 2]),
+        (["x+1", "x="], [(1, 3), (3, 4)], []),
+        (["?x+1", "x=", "x=1"], [(1, 0), (3, 4), (5, 6)], []),
+        (["?x+1", "x=1", "x="], [(1, 0), (3, 4), (5, 6)], [2, 3, 1]),
+        (["x+1", "x+2", "x=21"], [(1, 2), (3, 4), (5, 6)], [1, 2]),
+        (["x+1", "y+2", "x= y=2"], [(2, 3), (4, 5), (1, 6)], [1, 2, 3]),
+    ],
+)
+def test_only_the_strict_level_follows_real_time(texts: list[str], times: list[tuple], cycle: list[int]) -> None:
+    history = parse(*texts)
+    for each, interval in zip(history, times, strict=True):
+        each.begun, each.done = interval
+    assert not check_isolation(history, {}, SERIALIZABLE).forbidden
+    found = check_isolation(history, {}, STRICT).forbidden
+    assert [edge.source for each in found for edge in each.cycle] == cycle
+    assert [each.number for finding in found for each in finding.transactions] == cycle
+    assert all(each.kind == each.cycle[0].kind == "real-time" for each in found)
 
 
 def test_the_shortest_cycle_is_explained_edge_by_edge() -> None:
