@@ -8,26 +8,61 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Sequence
+from typing import Final
 
 from argosy.base.ip_families import join_host_port
 from argosy.deploy.lifecycle.host_access.published_ports import list_published
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.topology import LOOPBACK
+from argosy.objects.types import JsonObject
 
 Port = tuple[int, str]
 """A port's number and protocol."""
+_ENGINE_LINK_NAME: Final = re.compile(r"(eth|net)\d+")
 
 
 def list_addresses() -> list[str]:
-    """Return the container's addresses. Call it before the cluster adds any. Raises CommandError."""
-    devices = json.loads(netns.run_command(["ip", "-json", "address", "show"]))
-    if any(device["ifname"] == "docker0" for device in devices):
-        return []  # With `--network host`, the loopback is the host's, and a relay would open the ports to its LAN.
+    """Return the container's own addresses. Call it before the cluster adds any. Raises CommandError.
+
+    With `--network host`, the loopback is the host's, and a relay would open the ports to its LAN. No engine tells
+    a container which network it is in, so there are no addresses unless every device is one that engines provide.
+    """
+    devices = list(filter(_is_in_use, json.loads(netns.run_command(["ip", "-json", "-details", "address", "show"]))))
+    if foreign := [device["ifname"] for device in devices if not _is_engine_link(device)]:
+        print(
+            f"Note: the cluster's ports stay on {LOOPBACK}, because the device {foreign[0]} shows that this "
+            "container may be in its host's network or on a LAN.",
+            flush=True,
+        )
+        return []
     return [item["local"] for device in devices for item in device["addr_info"] if item["scope"] == "global"]
+
+
+def _is_in_use(device: JsonObject) -> bool:
+    """Return False for the loopback, and for the idle tunnels, such as sit0, that modules add to every namespace.
+
+    The same goes for what a cluster has left behind, because a restarted container of a pod keeps its namespace.
+    """
+    is_idle = "UP" not in device["flags"] and not device["addr_info"] and _kind(device) not in ("", "bridge")
+    return not (is_idle or "LOOPBACK" in device["flags"] or device["ifname"].startswith(("argosy-", "argosy.")))
+
+
+def _is_engine_link(device: JsonObject) -> bool:
+    """Return whether a device leads to an engine's bridge in another namespace, or to slirp4netns or pasta."""
+    if _kind(device) == "tun":
+        return bool(device["linkinfo"].get("info_data", {}).get("type") == "tap")
+    is_pair = _kind(device) in ("veth", "netkit") and "link_netnsid" in device
+    return is_pair and _ENGINE_LINK_NAME.fullmatch(device["ifname"]) is not None
+
+
+def _kind(device: JsonObject) -> str:
+    """Return a virtual device's kind, or an empty string for hardware."""
+    return str(device.get("linkinfo", {}).get("info_kind", ""))
 
 
 def list_loopback_ports(config: ClusterConfig) -> set[Port]:
