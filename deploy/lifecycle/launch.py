@@ -224,10 +224,12 @@ def wait_until_healthy(layout: Layout) -> None:
 
 
 def format_log_tail(path: str, lines: int = 5) -> str:
-    """Return the last lines of a log, for an error message."""
+    """Return the last lines of a log, for an error message. It is redacted, because CI jobs publish those."""
+    from argosy.recording.text_redaction import redact_text
+
     try:
         with open(path, encoding="utf-8", errors="replace") as file:
-            return f"{path} ends with:\n" + "".join(file.readlines()[-lines:])
+            return f"{path} ends with:\n" + redact_text("".join(file.readlines()[-lines:]))
     except OSError:
         return f"{path} does not exist"
 
