@@ -97,7 +97,7 @@ class Cluster(BaseCluster):
         """The programs from `spawn` that are running or that stopped during this test."""
         self.recording_problem = ""
         """The reason why the recording could not start, if any."""
-        self._ends_recording = False
+        self._recording_hold = contextlib.ExitStack()
         self._frozen_processes: dict[str, Process] = {}
         self._blocking_client = BlockingClient(self.client)
         attached.add(self)
@@ -212,13 +212,13 @@ class Cluster(BaseCluster):
         from argosy.deploy.spec.layout import Layout
 
         try:
-            self._ends_recording = self.records and recording.start(Layout(self.name))
+            if self.records:
+                self._recording_hold.enter_context(recording.hold(Layout(self.name)))
         except (UserError, OSError) as error:
             self.recording_problem = str(error)
 
     def stop(self) -> None:
         """Stop the spawned programs and delete the cluster with `argosy down`. Only its logs remain."""
-        self._ends_recording = False
         try:
             self._end_spawned()
             self.argosy("down", timeout_s=120.0)
@@ -230,13 +230,7 @@ class Cluster(BaseCluster):
         self._end_spawned()
         self._blocking_client.close()
         attached.discard(self)
-        # Other pytest-xdist workers may still be using the recording.
-        if self._ends_recording and "PYTEST_XDIST_WORKER" not in os.environ:
-            from argosy.deploy.lifecycle import recording
-            from argosy.deploy.spec.layout import Layout
-
-            with contextlib.suppress(UserError, OSError):  # A test may have removed the cluster.
-                recording.stop(Layout(self.name))
+        self._recording_hold.close()
         shutil.rmtree(self.kubeconfig.parent, ignore_errors=True)
 
     def _end_spawned(self) -> None:

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.deploy.lifecycle import cluster_nodes, recording
+from argosy.deploy.lifecycle import cluster_nodes, recording, recording_users
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import FAST_GO_ENV, Cluster, clusters
 from tests.e2e import balanced as balanced_clusters
@@ -225,9 +225,12 @@ def balancer(balanced: BalancedCluster) -> Iterator[Balancer]:
 @pytest.fixture
 def unrecorded(cluster: Cluster) -> Iterator[None]:
     """Stop the pytest plugin's recording so that a test can make its own, and restart it afterwards."""
-    was_on = recording.stop(Layout(cluster.name))
+    cluster._recording_hold.close()
     yield
-    (recording.start if was_on else recording.stop)(Layout(cluster.name))
+    recording.stop(layout := Layout(cluster.name))
+    with recording.hold(layout):
+        recording_users.discard_set_aside(layout.recording_dir)  # A later `record save` would choose it.
+        cluster._start_recording()
 
 
 @dataclass

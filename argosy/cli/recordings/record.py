@@ -29,7 +29,8 @@ def start_recording(
 ) -> None:
     """Start recording a cluster.
 
-    The new recording replaces a stopped one, and continues when the cluster restarts.
+    The new recording continues when the cluster restarts. It replaces a stopped one, which is first written to a file
+    if you have not saved it.
     """
     from argosy.cli.cluster_config.flag_values import parse_size
     from argosy.deploy.lifecycle import launch, recording
@@ -38,6 +39,8 @@ def start_recording(
 
     layout, limit_bytes = Layout(name), parse_size(limit, "--limit")
     launch.require_config(layout)
+    if kept := recording.keep_unsaved(layout):
+        print(f"Note: the previous recording was not saved, so it is kept as {kept}.")
     with unfinished.ChangeTracker(layout) as change:
         is_resumed = bool(unfinished.list_interrupted(layout, ["record start"]))
         change.begin("record start")
@@ -91,4 +94,5 @@ def save_recording(
     with atomic_file.rename_on_success(partial, file):
         recording.save(Layout(name), partial)
         export.chown_to_sudo_user(partial, os.environ)
+    recording.mark_saved(Layout(name))
     print(f"Wrote {file}. Run `{program_name()} recording show {shlex.quote(file)}` to see a summary.")

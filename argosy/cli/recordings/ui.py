@@ -17,6 +17,7 @@ import typer
 from argosy.cli.options import DEFAULT_NAME, NameOption
 
 if TYPE_CHECKING:
+    from argosy.recording.file import RecordingLine
     from argosy.ui.actions import ClusterActions
     from argosy.ui.feed import TimelineFeed
     from argosy.ui.server import UiServer
@@ -61,7 +62,7 @@ def serve_ui(
         _write_html(recording, html)
         print(f"Wrote {html}.")
         return
-    # Shut down cleanly on each of these signals, so that a recording started by this command is stopped.
+    # Shut down cleanly on each of these signals, so that the cluster is not recorded for nobody.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     with file.translate_corruption_errors(recording):
@@ -100,13 +101,13 @@ def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
     """Yield what the web UI needs for a running cluster: a live feed of its recording, and the actions that the UI
     offers.
 
-    If the cluster is not being recorded, a recording is started, and is stopped again when the block ends.
+    The cluster is recorded at least until the block ends.
     """
-    from argosy.base.errors import UserError
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import recording
     from argosy.deploy.lifecycle.credentials import kubeconfig
     from argosy.deploy.spec import cluster
+    from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
     from argosy.recording.follower import RecordingFollower
@@ -115,18 +116,19 @@ def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
 
     layout, feed, stop = Layout(name), TimelineFeed(), threading.Event()
     config = cluster.require_config(layout)
-    is_ours = recording.start(layout)
-    try:
-        with tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder:
-            kubeconfig.merge(f"{folder}/kubeconfig", kubeconfig.build_admin_kubeconfig(name, api_url(config), layout))
-            read = RecordingFollower(layout.recording_dir).read_new_lines
-            threading.Thread(target=feed.follow_recording, args=(read, RealClock(), stop), daemon=True).start()
+    with recording.hold(layout), tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder:
+        kubeconfig.merge(f"{folder}/kubeconfig", kubeconfig.build_admin_kubeconfig(name, api_url(config), layout))
+        follower = RecordingFollower(layout.recording_dir)
+
+        def read() -> list[RecordingLine]:
+            load_secret_values(layout)
+            return follower.read_new_lines()
+
+        threading.Thread(target=feed.follow_recording, args=(read, RealClock(), stop), daemon=True).start()
+        try:
             yield feed, ClusterActions(name, f"{folder}/kubeconfig", has_faults=not config.api_only)
-    finally:
-        stop.set()
-        if is_ours:
-            with contextlib.suppress(UserError):  # The cluster has been deleted.
-                recording.stop(layout)
+        finally:
+            stop.set()
 
 
 def _listen(port: int, feed: TimelineFeed, actions: ClusterActions | None) -> UiServer:

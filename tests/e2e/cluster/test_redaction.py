@@ -55,7 +55,7 @@ def read_all(directory: Path) -> str:
 def test_the_export_of_a_stopped_or_removed_cluster_has_no_value(tmp_path: Path) -> None:
     cluster = Cluster.start(api_only=True, nodes=0)
     try:
-        cluster.argosy("record start", check=False)
+        cluster.argosy("record start")
         for value in (FORMER, CURRENT):
             cluster.apply(
                 {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "stringData": {"k": value}}

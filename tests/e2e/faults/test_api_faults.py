@@ -28,7 +28,7 @@ def api() -> Iterator[Cluster]:
         cluster.kubectl(
             "create", "rolebinding", "operator", "--clusterrole=admin", "--serviceaccount=default:operator"
         )
-        cluster.argosy("record start", check=False)  # The plugin may already record it.
+        cluster.argosy("record start")
         yield cluster
     finally:
         cluster.stop()

@@ -46,14 +46,6 @@ def browser() -> Iterator[Browser]:
         yield started
 
 
-@pytest.fixture
-def unrecorded(cluster: Cluster) -> Iterator[None]:
-    """Stop recording, so that `argosy ui` starts a new recording without the activity of earlier tests."""
-    cluster.argosy("record stop")
-    yield
-    cluster.argosy("record start")
-
-
 def run_ui_action(page: Page, button: str, command: str, **fields: str) -> None:
     inspector(page).get_by_role("button", name=f"{button}…", exact=True).click()
     dialog = page.get_by_role("dialog")
