@@ -38,6 +38,8 @@ CONTAINER_CLUSTER_FILE: Final = "/var/lib/argosy-container/cluster"
 """The file that names a container's cluster once that has started. Unlike the state, it belongs to one container."""
 CONTAINER_READY_PREFIX: Final = "Argosy is ready"
 """The start of the one line that the image prints when its cluster can be used."""
+UPGRADE_CORDON_ANNOTATION: Final = "argosy.dev/before-upgrade"
+"""The annotation of a Node that `argosy upgrade` has cordoned. It holds the merge patch that undoes the cordon."""
 AUTOSCALER_PROBLEMS_ANNOTATION: Final = "argosy.dev/scaling-problems"
 """The annotation of the node autoscaler's status ConfigMap that lists its problems for `argosy why`, one per line."""
 

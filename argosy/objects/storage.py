@@ -7,6 +7,7 @@ The API server, controllers, scheduler and kubelet all use this module. The name
 from __future__ import annotations
 
 import hashlib
+import posixpath
 from collections.abc import Iterable
 from typing import Final
 
@@ -305,3 +306,29 @@ def local_path_node(volume: JsonObject) -> str:
     except (KeyError, TypeError, ValueError):
         return ""
     return str(node) if meta.spec(volume)["nodeAffinity"] == local_node_affinity(str(node)) else ""
+
+
+def path_on_node(volume: JsonObject) -> str:
+    """Return the path of a `local` or `hostPath` PV, whose data is on a node's disk, or "" for any other PV."""
+    source = meta.spec(volume).get("local") or meta.spec(volume).get("hostPath")
+    return posixpath.normpath("/" + source["path"].lstrip("/")) if source else ""
+
+
+def is_disposable(volume: JsonObject, claim: JsonObject | None) -> bool:
+    """Return whether the provisioner deletes a local-path PV's data at the latest when its pod is gone.
+
+    That is so with the policy Delete, if its PVC `claim` has been deleted or is a pod's generic ephemeral volume.
+    """
+    if not local_path_node(volume) or meta.spec(volume).get("persistentVolumeReclaimPolicy") != "Delete":
+        return False
+    if claim is None or meta.status(volume).get("phase") == "Released":
+        return bool((meta.spec(volume).get("claimRef") or {}).get("uid"))  # Without one, it waits for a new PVC.
+    return meta.is_deleting(claim) or (meta.controller_of(claim) or {}).get("kind") == "Pod"
+
+
+def describe_volume(volume: JsonObject) -> str:
+    """Name a PV for a message, with the PVC that it is or was bound to."""
+    claim, is_bound_now = bound_pvc_key(volume), meta.status(volume).get("phase") != "Released"
+    return f"volume {meta.name(volume)}" + (
+        f" of {'' if is_bound_now else 'the deleted '}PVC {claim}" if claim else ""
+    )

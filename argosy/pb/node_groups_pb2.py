@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _POOL.AddSerializedFile(b'\n\x11node_groups.proto\x12\targosy.v1\"\x10\n\x0eRefreshRequest\"\x11\n\x0fRefreshResponse\"\x13\n\x11NodeGroupsRequest\"i\n\tNodeGroup\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08min_size\x18\x02 \x01(\x03\x12\x10\n\x08max_size\x18\x03 \x01(\x03\x12\x13\n\x0btarget_size\x18\x04 \x01(\x03\x12\x15\n\rtemplate_json\x18\x05 \x01(\x0c\":\n\x12NodeGroupsResponse\x12$\n\x06groups\x18\x01 \x03(\x0b\x32\x14.argosy.v1.NodeGroup\"!\n\x10InstancesRequest\x12\r\n\x05group\x18\x01 \x01(\t\"\xc3\x02\n\x08Instance\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bprovider_id\x18\x02 \x01(\t\x12(\n\x05state\x18\x03 \x01(\x0e\x32\x19.argosy.v1.Instance.State\x12\x33\n\x0b\x65rror_class\x18\x04 \x01(\x0e\x32\x1e.argosy.v1.Instance.ErrorClass\x12\x12\n\nerror_code\x18\x05 \x01(\t\x12\x15\n\rerror_message\x18\x06 \x01(\t\"=\n\x05State\x12\x0b\n\x07UNKNOWN\x10\x00\x12\x0b\n\x07RUNNING\x10\x01\x12\x0c\n\x08\x43REATING\x10\x02\x12\x0c\n\x08\x44\x45LETING\x10\x03\"K\n\nErrorClass\x12\x08\n\x04NONE\x10\x00\x12\x14\n\x10OUT_OF_RESOURCES\x10\x01\x12\x12\n\x0eQUOTA_EXCEEDED\x10\x02\x12\t\n\x05OTHER\x10\x63\";\n\x11InstancesResponse\x12&\n\tinstances\x18\x01 \x03(\x0b\x32\x13.argosy.v1.Instance\"/\n\x0fIncreaseRequest\x12\r\n\x05group\x18\x01 \x01(\t\x12\r\n\x05\x63ount\x18\x02 \x01(\x03\"\x12\n\x10IncreaseResponse\"2\n\x12\x44\x65leteNodesRequest\x12\r\n\x05group\x18\x01 \x01(\t\x12\r\n\x05names\x18\x02 \x03(\t\"\x15\n\x13\x44\x65leteNodesResponse\"5\n\x15\x44\x65\x63reaseTargetRequest\x12\r\n\x05group\x18\x01 \x01(\t\x12\r\n\x05\x63ount\x18\x02 \x01(\x03\"\x18\n\x16\x44\x65\x63reaseTargetResponse2\xc7\x03\n\nNodeGroups\x12@\n\x07Refresh\x12\x19.argosy.v1.RefreshRequest\x1a\x1a.argosy.v1.RefreshResponse\x12\x45\n\x06Groups\x12\x1c.argosy.v1.NodeGroupsRequest\x1a\x1d.argosy.v1.NodeGroupsResponse\x12\x46\n\tInstances\x12\x1b.argosy.v1.InstancesRequest\x1a\x1c.argosy.v1.InstancesResponse\x12\x43\n\x08Increase\x12\x1a.argosy.v1.IncreaseRequest\x1a\x1b.argosy.v1.IncreaseResponse\x12L\n\x0b\x44\x65leteNodes\x12\x1d.argosy.v1.DeleteNodesRequest\x1a\x1e.argosy.v1.DeleteNodesResponse\x12U\n\x0e\x44\x65\x63reaseTarget\x12 .argosy.v1.DecreaseTargetRequest\x1a!.argosy.v1.DecreaseTargetResponseb\x06proto3')
+DESCRIPTOR = _POOL.AddSerializedFile(b'\n\x11node_groups.proto\x12\targosy.v1\"\x10\n\x0eRefreshRequest\"\x11\n\x0fRefreshResponse\"\x13\n\x11NodeGroupsRequest\"i\n\tNodeGroup\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08min_size\x18\x02 \x01(\x03\x12\x10\n\x08max_size\x18\x03 \x01(\x03\x12\x13\n\x0btarget_size\x18\x04 \x01(\x03\x12\x15\n\rtemplate_json\x18\x05 \x01(\x0c\":\n\x12NodeGroupsResponse\x12$\n\x06groups\x18\x01 \x03(\x0b\x32\x14.argosy.v1.NodeGroup\"!\n\x10InstancesRequest\x12\r\n\x05group\x18\x01 \x01(\t\"\xd6\x02\n\x08Instance\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bprovider_id\x18\x02 \x01(\t\x12(\n\x05state\x18\x03 \x01(\x0e\x32\x19.argosy.v1.Instance.State\x12\x33\n\x0b\x65rror_class\x18\x04 \x01(\x0e\x32\x1e.argosy.v1.Instance.ErrorClass\x12\x12\n\nerror_code\x18\x05 \x01(\t\x12\x15\n\rerror_message\x18\x06 \x01(\t\x12\x11\n\tkept_data\x18\x07 \x01(\t\"=\n\x05State\x12\x0b\n\x07UNKNOWN\x10\x00\x12\x0b\n\x07RUNNING\x10\x01\x12\x0c\n\x08\x43REATING\x10\x02\x12\x0c\n\x08\x44\x45LETING\x10\x03\"K\n\nErrorClass\x12\x08\n\x04NONE\x10\x00\x12\x14\n\x10OUT_OF_RESOURCES\x10\x01\x12\x12\n\x0eQUOTA_EXCEEDED\x10\x02\x12\t\n\x05OTHER\x10\x63\";\n\x11InstancesResponse\x12&\n\tinstances\x18\x01 \x03(\x0b\x32\x13.argosy.v1.Instance\"/\n\x0fIncreaseRequest\x12\r\n\x05group\x18\x01 \x01(\t\x12\r\n\x05\x63ount\x18\x02 \x01(\x03\"\x12\n\x10IncreaseResponse\"2\n\x12\x44\x65leteNodesRequest\x12\r\n\x05group\x18\x01 \x01(\t\x12\r\n\x05names\x18\x02 \x03(\t\"\x15\n\x13\x44\x65leteNodesResponse\"5\n\x15\x44\x65\x63reaseTargetRequest\x12\r\n\x05group\x18\x01 \x01(\t\x12\r\n\x05\x63ount\x18\x02 \x01(\x03\"\x18\n\x16\x44\x65\x63reaseTargetResponse2\xc7\x03\n\nNodeGroups\x12@\n\x07Refresh\x12\x19.argosy.v1.RefreshRequest\x1a\x1a.argosy.v1.RefreshResponse\x12\x45\n\x06Groups\x12\x1c.argosy.v1.NodeGroupsRequest\x1a\x1d.argosy.v1.NodeGroupsResponse\x12\x46\n\tInstances\x12\x1b.argosy.v1.InstancesRequest\x1a\x1c.argosy.v1.InstancesResponse\x12\x43\n\x08Increase\x12\x1a.argosy.v1.IncreaseRequest\x1a\x1b.argosy.v1.IncreaseResponse\x12L\n\x0b\x44\x65leteNodes\x12\x1d.argosy.v1.DeleteNodesRequest\x1a\x1e.argosy.v1.DeleteNodesResponse\x12U\n\x0e\x44\x65\x63reaseTarget\x12 .argosy.v1.DecreaseTargetRequest\x1a!.argosy.v1.DecreaseTargetResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -44,25 +44,25 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_INSTANCESREQUEST']._serialized_start=257
   _globals['_INSTANCESREQUEST']._serialized_end=290
   _globals['_INSTANCE']._serialized_start=293
-  _globals['_INSTANCE']._serialized_end=616
-  _globals['_INSTANCE_STATE']._serialized_start=478
-  _globals['_INSTANCE_STATE']._serialized_end=539
-  _globals['_INSTANCE_ERRORCLASS']._serialized_start=541
-  _globals['_INSTANCE_ERRORCLASS']._serialized_end=616
-  _globals['_INSTANCESRESPONSE']._serialized_start=618
-  _globals['_INSTANCESRESPONSE']._serialized_end=677
-  _globals['_INCREASEREQUEST']._serialized_start=679
-  _globals['_INCREASEREQUEST']._serialized_end=726
-  _globals['_INCREASERESPONSE']._serialized_start=728
-  _globals['_INCREASERESPONSE']._serialized_end=746
-  _globals['_DELETENODESREQUEST']._serialized_start=748
-  _globals['_DELETENODESREQUEST']._serialized_end=798
-  _globals['_DELETENODESRESPONSE']._serialized_start=800
-  _globals['_DELETENODESRESPONSE']._serialized_end=821
-  _globals['_DECREASETARGETREQUEST']._serialized_start=823
-  _globals['_DECREASETARGETREQUEST']._serialized_end=876
-  _globals['_DECREASETARGETRESPONSE']._serialized_start=878
-  _globals['_DECREASETARGETRESPONSE']._serialized_end=902
-  _globals['_NODEGROUPS']._serialized_start=905
-  _globals['_NODEGROUPS']._serialized_end=1360
+  _globals['_INSTANCE']._serialized_end=635
+  _globals['_INSTANCE_STATE']._serialized_start=497
+  _globals['_INSTANCE_STATE']._serialized_end=558
+  _globals['_INSTANCE_ERRORCLASS']._serialized_start=560
+  _globals['_INSTANCE_ERRORCLASS']._serialized_end=635
+  _globals['_INSTANCESRESPONSE']._serialized_start=637
+  _globals['_INSTANCESRESPONSE']._serialized_end=696
+  _globals['_INCREASEREQUEST']._serialized_start=698
+  _globals['_INCREASEREQUEST']._serialized_end=745
+  _globals['_INCREASERESPONSE']._serialized_start=747
+  _globals['_INCREASERESPONSE']._serialized_end=765
+  _globals['_DELETENODESREQUEST']._serialized_start=767
+  _globals['_DELETENODESREQUEST']._serialized_end=817
+  _globals['_DELETENODESRESPONSE']._serialized_start=819
+  _globals['_DELETENODESRESPONSE']._serialized_end=840
+  _globals['_DECREASETARGETREQUEST']._serialized_start=842
+  _globals['_DECREASETARGETREQUEST']._serialized_end=895
+  _globals['_DECREASETARGETRESPONSE']._serialized_start=897
+  _globals['_DECREASETARGETRESPONSE']._serialized_end=921
+  _globals['_NODEGROUPS']._serialized_start=924
+  _globals['_NODEGROUPS']._serialized_end=1379
 # @@protoc_insertion_point(module_scope)

@@ -46,7 +46,7 @@ class InstancesRequest(_message.Message):
     def __init__(self, group: _Optional[str] = ...) -> None: ...
 
 class Instance(_message.Message):
-    __slots__ = ("name", "provider_id", "state", "error_class", "error_code", "error_message")
+    __slots__ = ("name", "provider_id", "state", "error_class", "error_code", "error_message", "kept_data")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         UNKNOWN: _ClassVar[Instance.State]
@@ -73,13 +73,15 @@ class Instance(_message.Message):
     ERROR_CLASS_FIELD_NUMBER: _ClassVar[int]
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    KEPT_DATA_FIELD_NUMBER: _ClassVar[int]
     name: str
     provider_id: str
     state: Instance.State
     error_class: Instance.ErrorClass
     error_code: str
     error_message: str
-    def __init__(self, name: _Optional[str] = ..., provider_id: _Optional[str] = ..., state: _Optional[_Union[Instance.State, str]] = ..., error_class: _Optional[_Union[Instance.ErrorClass, str]] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ...) -> None: ...
+    kept_data: str
+    def __init__(self, name: _Optional[str] = ..., provider_id: _Optional[str] = ..., state: _Optional[_Union[Instance.State, str]] = ..., error_class: _Optional[_Union[Instance.ErrorClass, str]] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., kept_data: _Optional[str] = ...) -> None: ...
 
 class InstancesResponse(_message.Message):
     __slots__ = ("instances",)

@@ -129,8 +129,9 @@ class Cluster(BaseCluster):
         With several `segments`, nodes are spread over that many subnets and pod traffic between them is tunnelled.
         `kubernetes_version`, such as `1.34`, selects another version than the default.
         `node_disk` and `store_disk`, such as `4Gi`, give each node or etcd member the disk that a power cut needs.
-        Clusters with the same `network` reach each other and the host.
+        Clusters with the same `network` reach each other and the host. Raises CommandFailed if the name is taken.
         """
+        _check_name_is_free(name)
         cluster = cls._with_temp_kubeconfig(name or leftovers.generate_cluster_name(), kubectl, api_only=api_only)
         kind = build_up_flags(nodes, stores, api_only, node_disk, store_disk, network)
         if ip_family:
@@ -154,8 +155,7 @@ class Cluster(BaseCluster):
         from argosy.deploy.spec import cluster as stored
         from argosy.deploy.spec.layout import Layout
 
-        if name in stored.list_clusters():  # The cleanup after a failed start would delete it.
-            raise CommandFailed(f"cluster {name!r} already exists; choose another name")
+        _check_name_is_free(name)
         cluster = cls._with_temp_kubeconfig(name or leftovers.generate_cluster_name(), kubectl, api_only=False)
         try:
             cluster._start_copy(template)
@@ -295,14 +295,20 @@ class Cluster(BaseCluster):
         self.argosy("image load", *images, timeout_s=600.0)
 
     @record_as_step("upgrade")
-    def upgrade(self, kubernetes_version: str, *, drain_timeout_s: float = 300.0) -> None:
+    def upgrade(self, kubernetes_version: str, *, drain_timeout_s: float = 300.0, accept_loss: bool = False) -> None:
         """Upgrade the cluster by one minor version (`argosy upgrade`): the control plane, and then node by node.
 
-        It cannot be undone, so use a cluster of the test's own. Raises CommandFailed, as for a blocked drain.
+        It cannot be undone, so use a cluster of the test's own. Raises CommandFailed, as for a blocked drain, or if
+        the drains would delete emptyDir volumes or pods without a controller and `accept_loss` is false.
         """
         steps = self._count_nodes() + 1
         flags = ("--kubernetes-version", kubernetes_version, "--timeout", f"{drain_timeout_s:f}s")
-        self.argosy("upgrade", *flags, timeout_s=steps * (drain_timeout_s + COMMAND_TIMEOUT_S))
+        self.argosy(
+            "upgrade",
+            *flags,
+            *["--accept-loss"] * accept_loss,
+            timeout_s=steps * (drain_timeout_s + COMMAND_TIMEOUT_S),
+        )
 
     @record_as_step("spawn")
     def spawn(self, *command: Word, environment: dict[str, str] | None = None, service_account: str = "") -> Spawned:
@@ -516,3 +522,11 @@ def build_up_flags(
 
 def _texts(words: Sequence[Word]) -> list[str]:
     return [os.fspath(word) for word in words]
+
+
+def _check_name_is_free(name: str) -> None:
+    """Raise CommandFailed if a cluster has this name, because the cleanup after a failed start would delete it."""
+    from argosy.deploy.spec import cluster as stored
+
+    if name and name in stored.list_clusters():
+        raise CommandFailed(f"cluster {name!r} already exists; choose another name, or attach with `Cluster.use`")

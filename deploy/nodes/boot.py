@@ -112,6 +112,11 @@ def join_cgroup(group: str) -> None:
         file.write("0")
 
 
+def cover_dir(writes_dir: str, path: str) -> str:
+    """Return the private directory that covers the host's directory `path`."""
+    return f"{writes_dir}/covers/{path.strip('/').replace('/', '-')}"
+
+
 def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
     """Cover host directories under `root` with the node's own private ones, as listed in the spec's `covers`.
 
@@ -119,7 +124,7 @@ def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
     points must exist.
     """
     for path, first in spec.get("covers", ()):
-        private_dir = f"{writes_dir}/covers/{path.strip('/').replace('/', '-')}"
+        private_dir = cover_dir(writes_dir, path)
         os.makedirs(private_dir, exist_ok=True)
         target = root + resolve_in_root(root, path)
         if first:

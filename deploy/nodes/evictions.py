@@ -19,6 +19,24 @@ def is_exempt_from_drain(pod: JsonObject) -> bool:
     return meta.is_mirror(pod) or (owner is not None and owner.get("kind") == "DaemonSet")
 
 
+def is_finished(pod: JsonObject) -> bool:
+    """Return whether the pod's phase is Succeeded or Failed."""
+    return meta.status(pod).get("phase") in ("Succeeded", "Failed")
+
+
+def describe_loss(pod: JsonObject) -> str:
+    """Return what evicting the pod would destroy, or an empty string.
+
+    These are the pods that `kubectl drain` refuses without `--force` or `--delete-emptydir-data` (`filters.go`).
+    """
+    if is_exempt_from_drain(pod) or is_finished(pod) or meta.is_deleting(pod):
+        return ""
+    if meta.controller_of(pod) is None:
+        return f"pod {meta.key(pod)}, which no controller replaces"
+    names = [volume["name"] for volume in meta.spec(pod).get("volumes") or () if "emptyDir" in volume]
+    return f"pod {meta.key(pod)} with the data in its emptyDir {', '.join(names)}" if names else ""
+
+
 async def evict_pod(api: Client, pod: JsonObject) -> str:
     """Evict a pod. Return why the eviction was rejected, or an empty string."""
     eviction: JsonObject = {

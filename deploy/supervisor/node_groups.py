@@ -18,6 +18,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy import logs
+from argosy.base.errors import UserError, describe_error
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, NodeGroupConfig
 from argosy.deploy.spec.layout import MAX_MEMBERS, Layout
 from argosy.deploy.supervisor import config_change
@@ -94,7 +95,11 @@ class LocalNodeGroups:
         """Return the nodes of a node group as autoscaler instances, including those being removed."""
         config = self._config()
         self._group(config, group)
-        return [self._instance(item) for item in config.nodes if item.group == group]
+        instances = []
+        for item in (item for item in config.nodes if item.group == group):
+            instances.append(self._instance(item))
+            instances[-1].kept_data = "" if item.leaving else await self._find_kept_data(config, item)
+        return instances
 
     async def increase_size(self, group: str, count: int) -> None:
         """Add `count` nodes to a node group, and start them in the background. Raises NodeGroupError if that exceeds
@@ -124,9 +129,13 @@ class LocalNodeGroups:
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         """Mark nodes of a node group for removal, and remove them in the background.
 
-        Raises NodeGroupError if a node is not in the group, or if removing started nodes would take it below its
-        minimum size.
+        Raises NodeGroupError if a node is not in the group or holds a volume, or if removing started nodes would take
+        the group below its minimum size.
         """
+        before = self._config()
+        for item in _remaining_nodes(before, group):
+            if item.name in names and (data := await self._find_kept_data(before, item)):
+                raise NodeGroupError(f"node {item.name} holds {data}")
 
         def shrunk(config: ClusterConfig) -> ClusterConfig:
             found = self._group(config, group)
@@ -165,6 +174,16 @@ class LocalNodeGroups:
             if group.name == name:
                 return group
         raise NodeGroupError(f"there is no node group {name!r}")
+
+    async def _find_kept_data(self, config: ClusterConfig, node: NodeConfig) -> str:
+        """Name a volume or snapshot on a node's disk, or return "". Other files go with the node, as in a cloud."""
+        from argosy.deploy.lifecycle.node_drain import node_losses  # imported late, as startup needs no API client
+
+        try:
+            volumes = (await node_losses.find_disk_losses(self._layout, config, node)).volumes
+        except (UserError, OSError) as error:
+            return f"data that cannot be checked: {describe_error(error)}"
+        return volumes[0] if volumes else ""
 
     def _has_started(self, name: str) -> bool:
         unit = self._units.get(name)

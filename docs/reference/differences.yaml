@@ -572,6 +572,9 @@ Autoscaling:
     Unregistered machines that may be in use are kept.
 - area: Cluster autoscaler
   difference: >-
+    A node whose own disk holds a PersistentVolume or a snapshot is kept.
+- area: Cluster autoscaler
+  difference: >-
     A group that has failed a pod is tried last.
 - area: Cluster autoscaler
   difference: >-

@@ -14,6 +14,7 @@ from typing import Any
 
 import yaml
 
+from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
 from argosy.deploy.images.pull_cache import blobs
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import user_kubeconfigs
@@ -31,6 +32,7 @@ from tests.crash import steps
 from tests.crash.sites import Site
 from tests.crash.sweep import Scenario
 from tests.e2e import clients
+from tests.e2e.cluster import test_upgrade
 
 SMALL = "up --nodes 1 --stores 1 --no-uplink --store-disk 256Mi --port {port}"
 API_ONLY = "up --api-only --port {port} --hollow-nodes 1 --manifests {in}/objects.yaml"
@@ -54,7 +56,6 @@ NOT_SWEPT = {
     "chaos bandwidth": "It is another name for `chaos rate`.",
     "chaos api": "It makes one API request, which creates an object or does not.",
     "store keep": "Its start state takes minutes to make. test_diverged_members.py kills it at each stage instead.",
-    "upgrade": "It waits for each node's drain. test_upgrade.py kills and resumes it instead.",
     "container run": "It runs `up`, `start` and `stop`. The image's tests stop and kill its container instead.",
     "image store prune": "Each entry goes with one rename, and nodes keep their links.",
     "chaos corrupt": "It damages the user's files on purpose, and keeps no state.",
@@ -249,6 +250,21 @@ def is_pull_cache_empty(site: Site) -> bool:
     return not blobs.list_blobs(str(site.directory / "cache/pulled"))
 
 
+def start_former_version(site: Site) -> None:
+    """Create a cluster to upgrade, with a pod for its drain to evict."""
+    workload = Path(site.values["in"], "workload.json")
+    workload.write_text(json.dumps(test_upgrade.workload("Deployment")))
+    site.run(f"{SMALL} --kubernetes-version 1.35 --manifests {workload}")
+    kubectl(site, "rollout", "status", "deployment/deployment")
+
+
+def served_versions(site: Site) -> object:
+    """Return the versions of the API server and the kubelet, and whether the Node has the upgrade's annotation."""
+    node = json.loads(kubectl(site, "get", "node/node-1", "-ojson"))
+    is_marked = UPGRADE_CORDON_ANNOTATION in node["metadata"].get("annotations", {})
+    return kubectl(site, "get", "--raw=/version"), node["status"]["nodeInfo"]["kubeletVersion"], is_marked
+
+
 def unpack_stored(site: Site) -> None:
     shutil.copytree(site.directory / "in" / "cluster", site.layout.state_dir, symlinks=True)
 
@@ -357,6 +373,15 @@ ALL = [
     Scenario("stop", ["start"], prepare=[API_ONLY], site="empty", label="stop of --api-only"),
     Scenario("up --like-kind --stores 1 --no-uplink --port {port}", ["down"], site="empty", label="up"),
     Scenario("down", [SMALL], prepare=[SMALL], site="empty"),
+    Scenario(
+        "upgrade --kubernetes-version 1.36",
+        ["down", start_former_version],
+        prepare=[start_former_version],
+        site="empty",
+        observe=served_versions,
+        verify=lambda site: kubectl(site, "rollout", "status", "deployment/deployment"),
+        is_finished_by_start=False,
+    ),
     Scenario(
         "restore {in}/backup",
         ["down"],

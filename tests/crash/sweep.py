@@ -37,6 +37,8 @@ class Scenario:
     """Parts of the state that need not be the same after each run."""
     reports: bool = True
     """Whether `argosy status` covers what the command changes. If not, only the end state is checked."""
+    is_finished_by_start: bool = True
+    """Whether `argosy start` finishes the interrupted command. If not, the command must resume after a restart."""
     sample: int = 0
     """How many kill points `make test` tries."""
     label: str = ""
@@ -101,7 +103,10 @@ def _interrupt(
     if listed_as == "interrupted":
         assert site.ask("status")[0] != 0, "status reports success on a half-changed cluster"
         assert site.ask("backup", f"{site.values['out']}/between")[0] != 0, "a half-changed cluster was backed up"
-        if by_start and not scenario.line.startswith("down"):
+        if by_start and not scenario.is_finished_by_start:
+            site.run("stop", "start")
+            assert site.listed_as() == "interrupted", "a restart has hidden the interruption"
+        elif by_start and not scenario.line.startswith("down"):
             site.run("start")
             between = scenario.to_checkpoint(site)
             assert between in states, _difference("`start` has not finished the change", between, after)

@@ -64,7 +64,7 @@ def stop_cluster(layout: Layout) -> ClusterConfig | None:
         # Stop the unit before taking the lock, because the unit holds the lock while it starts.
         with Progress().step(f"{systemd.unit_name(layout)} is stopped", to="stop the systemd unit"):
             systemd.stop_unit(layout)
-    with transitions.begin_change(layout, unfinished.COMMANDS_FINISHED_BY_UP):
+    with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART):
         config = launch.require_config(layout)
         if transitions.prepare_stop(layout):
             with Progress().step(f"cluster {name!r} is stopped", to=f"stop cluster {name!r}"):

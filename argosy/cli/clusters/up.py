@@ -119,7 +119,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None, *, is_quiet
     require_linux("a cluster with nodes", "add --api-only, or use a Linux VM or container")
     files = external_etcd.EtcdTlsFiles(options.etcd_ca, options.etcd_certificate, options.etcd_key)
     uplink = _prepare_host(layout, options, known)
-    with transitions.begin_change(layout, unfinished.COMMANDS_FINISHED_BY_UP) as change:
+    with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART) as change:
         existing = cluster.load_config(layout)
         if existing is None or existing.nodes or existing.is_on_lan:
             preflight.check_can_run_nodes(uplink=uplink and (existing is None or existing.is_on_lan))
@@ -135,6 +135,8 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None, *, is_quiet
             config = changes.apply_to_existing(existing, layout, options, file_settings)
             objects = objects or manifests.read_saved_manifests(existing)
             plan = replace(plan, is_changed=config != existing or _registries_differ(layout, registries))
+            if plan.is_changed or options.stores not in (None, existing.stores):
+                unfinished.check_not_interrupted(layout, unfinished.COMMANDS_FINISHED_BY_UP)
             plan = resume.record_start(layout, change, "up", plan)
         if config.network:
             from argosy.cli.startup import network_choice
@@ -309,7 +311,7 @@ def _up_api_only(
         )
     plain = replace(options, config="", skip_unsupported=False, manifests=None)
     paths = [os.path.abspath(path) for path in options.manifests or ()]
-    with transitions.begin_change(layout, unfinished.START_COMMANDS) as change:
+    with transitions.begin_change(layout, (*unfinished.START_COMMANDS, "upgrade")) as change:
         is_resumed = bool(unfinished.list_unfinished(layout, unfinished.START_COMMANDS))
         if known is None:
             cleanup.remove_leftovers(layout, Progress().step)

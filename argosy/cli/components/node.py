@@ -17,6 +17,7 @@ from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
     from argosy.client import Client
+    from argosy.deploy.lifecycle.node_drain.drain import Drain
     from argosy.deploy.spec.layout import Layout
 
 T = TypeVar("T")
@@ -102,18 +103,28 @@ def remove(
     force: Annotated[
         bool, typer.Option("--force", help="Skip the drain and kill whatever runs on the node.")
     ] = False,
+    accept_loss: Annotated[
+        bool,
+        typer.Option(
+            "--accept-loss", help="Delete the node's volumes and files, and the pods that nothing replaces."
+        ),
+    ] = False,
 ) -> None:
     """Drain a node and delete it.
 
     The node is stopped, and its Node object and disk are deleted. For a machine that joined, only the Node object is
-    deleted. If the drain times out, the node is kept.
+    deleted. If the drain times out, the node is kept. If volumes, snapshots, files, emptyDir data or pods without a
+    controller would be lost, the command lists them and changes nothing.
     """
     from argosy.cli.options import parse_duration_flag
     from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.lifecycle.node_drain import node_losses
+    from argosy.deploy.lifecycle.node_drain.drain import Drain
     from argosy.deploy.nodes import disks
 
-    layout, progress, timeout_s = enter_cluster(name), Progress(), parse_duration_flag(timeout, "--timeout")
+    layout, progress = enter_cluster(name), Progress()
+    drain = Drain(parse_duration_flag(timeout, "--timeout"), accept_loss)
     config = launch.require_config(layout)
     if not config.has_control_plane:
         raise ValueError(
@@ -127,12 +138,18 @@ def remove(
     transitions.check_running(layout)
     if config.is_on_lan:
         disks.check_deletable(layout.node_dir(node), disks.node_data_dir(layout, node))
+    flags = [*(["--force"] if force else ["--timeout", timeout]), *["--accept-loss"] * accept_loss]
     # The lock is not held throughout: a drain can take minutes, and the supervisor needs it to forget the node.
     with unfinished.ChangeTracker(layout) as change:
-        change.begin("node remove", node, flags=["--force"] if force else ["--timeout", timeout])
+        if unfinished.find_unfinished(layout, "node remove", node):
+            change.begin("node remove", node, flags=flags)  # A refusal then ends the interrupted run's hold.
+        if not (own.leaving if own else config.is_on_lan):
+            losses = _with_api(layout, lambda api: _find_losses(api, layout, node))
+            node_losses.check_accepted(f"removing node {node}", losses, is_accepted=accept_loss)
+        change.begin("node remove", node, flags=flags)
         if not force and (own.should_run if own else not config.is_on_lan):
             with progress.step(f"node {node} is drained", to=f"drain node {node}"):
-                _drain(layout, node, timeout_s)
+                _with_api(layout, lambda api: _drain(api, layout, node, drain))
         with progress.step(f"node {node} is removed", to=f"remove node {node}"):
             if config.is_on_lan:
                 with launch.lock_cluster(layout):
@@ -142,13 +159,39 @@ def remove(
                 _with_api(layout, lambda api: bring_up.delete_node(api, node))
 
 
-def _drain(layout: Layout, node: str, timeout_s: float) -> None:
-    from argosy.deploy.lifecycle import drain as draining
+async def _find_losses(api: Client, layout: Layout, node: str) -> list[str]:
+    """Return what removing a node would destroy. What cannot be checked counts as a loss."""
+    from argosy.cli.options import format_error
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.node_drain import drain, node_losses
+    from argosy.deploy.linux import netns
+    from argosy.deploy.nodes.evictions import describe_loss
+    from argosy.objects.errors import ApiError
+
+    config, found = launch.require_config(layout), list[str]()
+    try:
+        found += filter(None, map(describe_loss, await drain.list_pods(api, node)))
+        if config.is_on_lan:  # Otherwise its disk is kept.
+            on_disk = await node_losses.find_disk_losses(layout, config, config.get_node(node))
+            found += [*on_disk.volumes, *on_disk.other_files]
+    except (ApiError, OSError, netns.CommandError) as error:
+        found.append(f"whatever is on the node, which cannot be checked: {format_error(error)}")
+    return found
+
+
+async def _drain(api: Client, layout: Layout, node: str, drain: Drain) -> None:
+    from argosy.deploy.lifecycle.node_drain import node_losses
+    from argosy.deploy.lifecycle.node_drain.drain import DrainError, drained
 
     try:
-        _with_api(layout, lambda api: draining.drain_node(api, node, timeout_s))
-    except draining.DrainError as error:
-        raise draining.DrainError(f"{error}; the node was kept, so use --force to remove it anyway") from None
+        async with drained(api, node, drain):
+            # A volume may have been provisioned just before the cordon, and pods write while they terminate.
+            if not drain.accept_loss and (losses := await _find_losses(api, layout, node)):
+                raise node_losses.LossError(f"removing node {node}", losses)
+    except DrainError as error:
+        raise DrainError(f"{error}; the node was kept, so use --force to remove it anyway") from None
+    finally:
+        node_losses.print_deleted(drain.lost)
 
 
 def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:

@@ -56,6 +56,8 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     run_files.check_intact(layout)
     is_running = launch.is_running(layout)
     found = accidents.find_accidents(layout, config, is_running=is_running)
+    if upgrade := accidents.describe_failed_upgrade(layout, config):
+        found.append(accidents.Accident(upgrade, is_fatal=False))
     lost = accidents.describe_lost_files(layout, config)
     if not is_running:
         for text in (*(item.text for item in found), lost, *accidents.describe_damaged_members(layout, config)):

@@ -116,7 +116,7 @@ def why(flags: WhyOptions) -> None:
 
     try:
         as_json = is_json_output(flags.output.lower())
-        report = _explain_with_etcd(flags)
+        report = _add_unfinished(flags, _explain_with_etcd(flags))
         try_load_secret_values(_select_context(flags).cluster)
     except (ApiError, ValueError, OSError) as error:
         print(
@@ -138,6 +138,19 @@ def why(flags: WhyOptions) -> None:
     print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
     if not is_healthy:
         raise typer.Exit(EXIT_UNHEALTHY if any(each.findings for each in report.found) else EXIT_CHECK_FAILED)
+
+
+def _add_unfinished(flags: WhyOptions, report: _Report) -> _Report:
+    """Put an unfinished command first in the report. It is only a note if the user asked about certain objects."""
+    from argosy.cli.diagnosis.unfinished_commands import explain_unfinished
+
+    if (found := explain_unfinished(_select_context(flags).cluster)) is None:
+        return report
+    if not flags.words:
+        return dataclasses.replace(report, found=[found, *report.found])
+    return dataclasses.replace(
+        report, notes=[*report.notes, *(f"{each.cause}; {each.advice}" for each in found.findings)]
+    )
 
 
 def _explain_with_etcd(flags: WhyOptions) -> _Report:

@@ -25,7 +25,8 @@ def doctor(output: OutputOption = "text", name: NameOption = DEFAULT_NAME) -> No
     """Check whether this machine can run clusters.
 
     The command prints a fix for each problem and changes nothing. It exits with 1 if it finds a problem. If the
-    cluster exists, it is also checked for a changed address, a wrong clock, a damaged etcd member and a lost quorum.
+    cluster exists, it is also checked for a changed address, a wrong clock, a damaged etcd member, a lost quorum and
+    an interrupted command.
     """
     from argosy.deploy.machine import preflight
     from argosy.deploy.machine.checks.result import CheckStatus
@@ -64,6 +65,10 @@ def _check_cluster(name: str) -> Iterator[tuple[str, CheckResult]]:
         ]
         if lost := accidents.describe_lost_files(layout, config):
             found.append((lost, True))
+        if interrupted := accidents.describe_interrupted_command(layout):
+            found.append((interrupted, True))
+        if upgrade := accidents.describe_failed_upgrade(layout, config):
+            found.append((upgrade, False))
         if not is_running:
             found += [(text, True) for text in accidents.describe_damaged_members(layout, config)]
         elif not any(is_fatal for _, is_fatal in found):

@@ -48,7 +48,7 @@ def accept_losses(layout: Layout, paths: Sequence[str]) -> None:
     from argosy.deploy.rootless import namespaces
 
     namespaces.enter_if_rootless(layout)
-    with transitions.begin_change(layout, unfinished.COMMANDS_FINISHED_BY_UP):
+    with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART):
         config = launch.require_config(layout)
         paths = losses.resolve_accepted(layout, config, paths)
         if transitions.prepare_stop(layout):

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from argosy.deploy.lifecycle import control_socket, launch
-from argosy.deploy.lifecycle.crash_safety import unfinished
+from argosy.deploy.lifecycle.crash_safety import accidents, unfinished
 from argosy.deploy.spec.external_etcd import EtcdTlsFiles
 
 if TYPE_CHECKING:
@@ -102,3 +102,5 @@ def rerun_interrupted_commands(layout: Layout) -> None:
             raise launch.LaunchError(f"cluster {layout.name!r} is up, but `{record}` has failed; run it again")
     # The configuration fully describes these commands' results, and the start has already waited for them.
     unfinished.discard_records(layout, unfinished.NODE_STATE_COMMANDS)
+    if problem := accidents.describe_interrupted_command(layout):
+        print(f"Note: {problem}.")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.base import component_pods
+from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from argosy.pod_network import third_party_cni
@@ -109,6 +110,14 @@ def _explain_recent_loss(snapshot: Snapshot, name: str) -> Finding | None:
     return None
 
 
+def advise_uncordon(snapshot: Snapshot, name: str, advice: str) -> tuple[str, str]:
+    """Return the next step for a cordoned node, which is `advice` unless an upgrade has cordoned it."""
+    if UPGRADE_CORDON_ANNOTATION in meta.annotations(snapshot.peek("Node", "", name) or {}):
+        advice = f"an upgrade has cordoned {name}; wait for it, or resume it if it has ended"
+        return advice, snapshot.argosy_command("status")
+    return advice, snapshot.kubectl_command("", "uncordon", name)
+
+
 def diagnose_node(snapshot: Snapshot, node: JsonObject) -> RuleResult:
     """Diagnose a node: report whether it is NotReady, lacks a pod network, is under resource pressure or is
     cordoned.
@@ -135,7 +144,7 @@ def diagnose_node(snapshot: Snapshot, node: JsonObject) -> RuleResult:
             advice = "it accepts no new pods and may evict running ones; check what is running on it"
             found.append(Finding(FindingReason.NODE, format_object_name(node), cause, evidence, advice, command))
     if meta.spec(node).get("unschedulable"):
-        next_step = "uncordon it when it should accept pods again", snapshot.kubectl_command("", "uncordon", name)
+        next_step = advise_uncordon(snapshot, name, "uncordon it when it should accept pods again")
         found.append(
             Finding(
                 FindingReason.SUSPENDED,

@@ -10,6 +10,7 @@ from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling import fit, node_affinity, ports, resources, taints, volume_binding
 from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules.node import advise_uncordon
 from argosy.why.rules.phrases import (
     format_labels,
     format_list,
@@ -118,8 +119,8 @@ def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: 
         cordoned = snapshot.cached(
             ("cordoned",), lambda: [meta.name(each) for each in nodes if meta.spec(each).get("unschedulable")]
         )
-        command = snapshot.kubectl_command("", "uncordon", _choose_node(snapshot, pod, cordoned) or "NODE")
-        return f"cordoned: {format_list(cordoned)}", ("uncordon a node", command)
+        step = advise_uncordon(snapshot, _choose_node(snapshot, pod, cordoned) or "NODE", "uncordon a node")
+        return f"cordoned: {format_list(cordoned)}", step
     if text == fit.REASON_NODE_PORTS:
         requested = format_list(each.port for each in ports.host_ports(pod))
         return f"hostPort {requested}", suggest_spec_change(

@@ -134,7 +134,7 @@ class NodeAutoscaler(Controller[Config]):
         self._node_cleaner = OrphanedNodeCleaner(self._provider, self.writer(NODES), self.events)
         self._last_states: dict[str, GroupState] = {}
         """The last known group states, which are reported while the provider is unreachable."""
-        reader = ClusterReader(self._list_nodes, self._list_pods_on)
+        reader = ClusterReader(self._list_nodes, self._list_pods_on, self._list_volumes)
         self._guard = DeletionGuard(self._provider, reader, self.config, self.host.clock)
         self._scale_up = ScaleUpOrchestrator(self, self._provider, self.registry, self._guard)
         self._scale_down = ScaleDownActuator(self, self._guard)
@@ -171,6 +171,9 @@ class NodeAutoscaler(Controller[Config]):
 
     async def _list_pods_on(self, node: str) -> Iterable[JsonObject]:
         return self._pods.by_index(NODE_INDEX, node)
+
+    async def _list_volumes(self) -> Iterable[JsonObject]:
+        return self.informer(PERSISTENT_VOLUMES).list()
 
     async def _scan_forever(self) -> None:
         try:

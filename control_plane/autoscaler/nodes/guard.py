@@ -1,7 +1,8 @@
 """The check that every deletion of a machine and every lowered target size passes, whatever the provider.
 
-The machine must belong to this cluster, and must run no pod that a drain would evict or wait for. Scale-down, the
-clean-up of failed launches and the externalgrpc server all reach the provider through this module.
+The machine must belong to this cluster, and must run no pod that a drain would evict or wait for. Its own disk
+must hold no volume or snapshot. Scale-down, the clean-up of failed launches and the externalgrpc server all reach the
+provider through this module.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from dataclasses import dataclass
 
 from argosy.client import Client
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
+from argosy.control_plane.autoscaler.nodes import node_data
 from argosy.control_plane.autoscaler.nodes.down import drain
 from argosy.control_plane.autoscaler.nodes.ownership import OwnershipTracker
 from argosy.control_plane.autoscaler.nodes.provider import (
@@ -23,17 +25,18 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     describe_surplus,
 )
 from argosy.host import Clock
-from argosy.lookup.resource_names import NODES, PODS
-from argosy.objects import meta
+from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUMES, PODS
+from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
 class ClusterReader:
-    """The functions through which the check reads all Nodes, and the pods of a named node."""
+    """The functions through which the check reads all Nodes, the pods of a named node, and all PVs."""
 
     list_nodes: Callable[[], Awaitable[Iterable[JsonObject]]]
     list_pods_on: Callable[[str], Awaitable[Iterable[JsonObject]]]
+    list_volumes: Callable[[], Awaitable[Iterable[JsonObject]]]
 
     @staticmethod
     def from_client(client: Client) -> ClusterReader:
@@ -45,7 +48,10 @@ class ClusterReader:
         async def list_pods_on(node: str) -> Iterable[JsonObject]:
             return (await client.resource(*PODS[:3]).list(fields=f"spec.nodeName={node}")).items
 
-        return ClusterReader(list_nodes, list_pods_on)
+        async def list_volumes() -> Iterable[JsonObject]:
+            return (await client.resource(*PERSISTENT_VOLUMES[:3]).list()).items
+
+        return ClusterReader(list_nodes, list_pods_on, list_volumes)
 
 
 class DeletionGuard:
@@ -104,6 +110,20 @@ class DeletionGuard:
             _refuse_if(ownership.size_doubt(group))
         for instance in instances:
             _refuse_if(ownership.machine_doubt(group, instance) or await self._find_pod(group, instance))
+            _refuse_if(await self._find_data(group, instance))
+
+    async def _find_data(self, group: str, instance: Instance) -> str:
+        """Describe a volume or snapshot that deleting the machine would destroy, or return ""."""
+        if instance.lacks_capacity:
+            return ""  # It was reclaimed with its disk, or never existed.
+        nodes = {meta.name(node): node for node in await self._cluster.list_nodes()}
+        volumes = node_data.list_node_volumes(await self._cluster.list_volumes())
+        for name in self.ownership.node_names(group, instance) or (instance.name,):
+            # Its volumes outlast a deleted Node.
+            node = nodes.get(name) or {"metadata": {"name": name, "labels": {storage.HOSTNAME_LABEL: name}}}
+            if data := node_data.find_kept_data(node, instance, volumes):
+                return f"node {name} holds {data}"
+        return ""
 
     async def _find_pod(self, group: str, instance: Instance) -> str:
         """Describe a pod that deleting the machine would kill, or return ""."""

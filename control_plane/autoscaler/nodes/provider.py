@@ -66,6 +66,8 @@ class Instance:
     """True if the machine may have worked before it failed, so that it is more than a failed launch."""
     is_stopped: bool = False
     """True if the machine is powered off, shutting down or being recreated."""
+    kept_data: str = ""
+    """A volume or snapshot that the provider has found on the machine's own disk, or empty."""
 
     @property
     def is_placeholder(self) -> bool:

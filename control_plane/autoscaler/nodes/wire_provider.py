@@ -110,4 +110,6 @@ def _template(text: bytes) -> JsonObject:
 def _instance(item: pb.Instance) -> Instance:
     error = None if item.error_class == pb.Instance.NONE else _ERRORS.get(item.error_class, InstanceErrorClass.OTHER)
     state = _STATES.get(item.state, InstanceState.RUNNING)
-    return Instance(item.name, state, item.provider_id, error, item.error_code, item.error_message)
+    return Instance(
+        item.name, state, item.provider_id, error, item.error_code, item.error_message, kept_data=item.kept_data
+    )

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 
 from argosy.base.errors import UserError
 from argosy.deploy.join import bootstrap
-from argosy.deploy.lifecycle.crash_safety import losses
+from argosy.deploy.lifecycle.crash_safety import losses, unfinished
 from argosy.deploy.lifecycle.store import control_planes, damaged_members, running_members, stale_plane
+from argosy.deploy.lifecycle.version_upgrade import plan
 from argosy.deploy.machine import address_change, wrong_clock
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -39,6 +40,25 @@ def find_accidents(layout: Layout, config: ClusterConfig, *, is_running: bool) -
         Accident(wrong_clock.describe_skew(servers, clock), is_fatal=False),
     ]
     return [item for item in found if item.text]
+
+
+def describe_interrupted_command(layout: Layout) -> str:
+    """Return which command has left the cluster half changed, with the way on, or "" if none has."""
+    try:
+        unfinished.check_not_interrupted(layout)
+    except unfinished.UnfinishedError as error:
+        return str(error)
+    return ""
+
+
+def describe_failed_upgrade(layout: Layout, config: ClusterConfig) -> str:
+    """Return what is left of an upgrade that ended with an error, or "". The cluster works meanwhile."""
+    record = unfinished.find_unfinished(layout, "upgrade")
+    # A cluster that was restored from the middle of an upgrade has no record.
+    is_failed = (
+        record.failed if record else config.former_version_nodes and not unfinished.is_in_progress(layout, "upgrade")
+    )
+    return plan.describe_unfinished(config) if is_failed else ""
 
 
 def describe_lost_files(layout: Layout, config: ClusterConfig) -> str:

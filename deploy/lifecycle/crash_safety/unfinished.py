@@ -39,7 +39,9 @@ COMMANDS_FINISHED_BY_UP: Final = (
     *ETCD_MEMBER_COMMANDS,
     *ADDON_COMMANDS,
 )
-BLOCKING_COMMANDS: Final = (*COMMANDS_FINISHED_BY_UP, "down")
+COMMANDS_ALLOWING_RESTART: Final = (*COMMANDS_FINISHED_BY_UP, "upgrade")
+"""An upgrade needs a running cluster in order to resume. A start does not finish it, because a drain may block."""
+BLOCKING_COMMANDS: Final = (*COMMANDS_ALLOWING_RESTART, "down")
 """The commands whose interruption keeps others from changing the cluster."""
 
 
@@ -120,6 +122,12 @@ def list_unfinished(layout: Layout, commands: Collection[str] = BLOCKING_COMMAND
     return [record for record in found if record and record.command in commands and not _is_running(record)]
 
 
+def is_in_progress(layout: Layout, command: str) -> bool:
+    """Return whether another process is running `command` on the cluster."""
+    found = map(_read, layout.find_paths(Layout.unfinished_file))
+    return any(record and record.command == command and _is_running(record) for record in found)
+
+
 def find_unfinished(layout: Layout, command: str, subject: str = "") -> ChangeRecord | None:
     """Return the record of an unfinished run of `command`, or None. If `subject` is given, it must match too."""
     return next((record for record in list_unfinished(layout, (command,)) if subject in ("", record.subject)), None)
@@ -152,7 +160,8 @@ def check_not_interrupted(layout: Layout, resumable_commands: Collection[str] = 
     if records and not any(record.command in resumable_commands for record in records):
         record = records[0]
         whole = record.details.get("part_of")  # a command whose steps no other command may finish
-        other = "" if whole or record.command == "down" else f", or `argosy start{cluster_name_flag(layout.name)}`,"
+        start = f", or `argosy start{cluster_name_flag(layout.name)}`,"
+        other = "" if whole or record.command in ("down", "upgrade") else start
         named = f"`{whole or record}`"
         if record.command == "up" and not whole:  # `argosy start` writes the same record.
             named = f"`argosy start{cluster_name_flag(layout.name)}` or {named}"

@@ -8,19 +8,19 @@ import os
 import signal
 from typing import Final
 
+from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
 from argosy.client import Client
-from argosy.deploy.lifecycle import bring_up, cluster_nodes, drain
+from argosy.deploy.lifecycle import bring_up, cluster_nodes
+from argosy.deploy.lifecycle.node_drain import cordon, drain
 from argosy.deploy.linux import children
+from argosy.deploy.nodes.evictions import describe_loss
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.objects.load_balancer import EXCLUDE_NODE_LABEL
 from argosy.objects.types import JsonObject
 
-CORDON_ANNOTATION: Final = "argosy.dev/before-upgrade"
-"""Holds the merge patch that undoes the upgrade's cordon, so that a cordon of the user's stays."""
 BOOT_TIMEOUT_S: Final = 120.0
 
 
@@ -29,43 +29,61 @@ def read_kubelet_version(node: JsonObject) -> str:
     return str((meta.status(node).get("nodeInfo") or {}).get("kubeletVersion", ""))
 
 
+async def list_cordoned_nodes(api: Client) -> list[str]:
+    """Return the nodes that an upgrade has cordoned. Raises ApiError."""
+    return [
+        meta.name(node)
+        for node in (await api.nodes.list()).items
+        if UPGRADE_CORDON_ANNOTATION in meta.annotations(node)
+    ]
+
+
 async def list_pending_nodes(api: Client, config: ClusterConfig) -> list[str]:
     """Return the nodes whose upgrade is not finished, starting with one that an interrupted upgrade has cordoned."""
-    found = {meta.name(node): node for node in (await api.nodes.list()).items}
-    begun = [item.name for item in config.nodes if CORDON_ANNOTATION in meta.annotations(found.get(item.name, {}))]
+    cordoned = await list_cordoned_nodes(api)
+    begun = [item.name for item in config.nodes if item.name in cordoned]
     # kubeadm upgrades the control plane's nodes first.
     waiting = sorted(config.nodes, key=lambda item: not item.is_control_plane)
     return list(dict.fromkeys([*begun, *(item.name for item in waiting if item.name in config.former_version_nodes)]))
 
 
-async def begin_node(api: Client, name: str) -> None:
-    """Record how to undo the cordon of a node, and cordon it. Raises ApiError."""
+async def find_losses(api: Client, config: ClusterConfig, *, drains: bool) -> list[str]:
+    """Return what upgrading the remaining nodes would destroy, with or without `drains`. Raises ApiError."""
+    names = {node.name for node in config.nodes if node.should_run and node.name in config.former_version_nodes}
+    pods = [pod for pod in (await api.pods.list(namespace="")).items if meta.spec(pod).get("nodeName") in names]
+    if not drains:  # After a reboot, containers start again unless their policy forbids it.
+        pods = [pod for pod in pods if not meta.controller_of(pod) and meta.spec(pod)["restartPolicy"] != "Always"]
+    return list(filter(None, map(describe_loss, pods)))
+
+
+async def begin_node(api: Client, name: str, timeout_s: float) -> JsonObject:
+    """Cordon a node, and record and return the patch that undoes this. Raises ApiError or CordonError."""
     node = await api.nodes.get(name)
-    if CORDON_ANNOTATION not in meta.annotations(node):
-        undo = {
-            "spec": {"unschedulable": meta.spec(node).get("unschedulable")},
-            "metadata": {"labels": {EXCLUDE_NODE_LABEL: meta.labels(node).get(EXCLUDE_NODE_LABEL)}},
-        }
-        annotations = {CORDON_ANNOTATION: json.dumps(undo)}
-        await api.nodes.patch(name, {"spec": {"unschedulable": True}, "metadata": {"annotations": annotations}})
+    recorded = meta.annotations(node).get(UPGRADE_CORDON_ANNOTATION) or json.dumps(cordon.build_undo(node))
+    # An interrupted upgrade may have evicted a webhook that the patch needs, so it is not sent without cause.
+    if not (UPGRADE_CORDON_ANNOTATION in meta.annotations(node) and meta.spec(node).get("unschedulable")):
+        await cordon.patch_node(api, name, _with_annotation(cordon.CORDON, recorded), timeout_s)
+    return _with_annotation(json.loads(recorded), None)
 
 
-async def end_node(api: Client, name: str) -> None:
-    """Undo the upgrade's cordon of a node, if the node still exists. Raises ApiError."""
+async def end_node(api: Client, name: str, timeout_s: float) -> None:
+    """Undo the upgrade's cordon of a node, if the node still exists. Raises ApiError or CordonError."""
     for node in (await api.nodes.list(fields=f"metadata.name={name}")).items:
-        if recorded := meta.annotations(node).get(CORDON_ANNOTATION):
-            undo = json.loads(recorded)
-            undo["metadata"]["annotations"] = {CORDON_ANNOTATION: None}
-            await api.nodes.patch(name, undo)
+        if recorded := meta.annotations(node).get(UPGRADE_CORDON_ANNOTATION):
+            await cordon.patch_node(api, name, _with_annotation(json.loads(recorded), None), timeout_s)
 
 
-async def drain_node(api: Client, name: str, timeout_s: float) -> list[str]:
-    """Drain a node, and return the evicted pods that nothing replaces. Raises DrainError or ApiError."""
-    pods = (await api.pods.list(namespace="", fields=f"spec.nodeName={name}")).items
-    if not bring_up.is_ready(await api.nodes.get(name)):
-        raise drain.DrainError(f"{name} is not Ready, so it cannot be drained")
-    await drain.drain_node(api, name, timeout_s)
-    return [meta.key(pod) for pod in pods if not drain.is_exempt_from_drain(pod) and not meta.controller_of(pod)]
+def _with_annotation(patch: JsonObject, value: str | None) -> JsonObject:
+    return {**patch, "metadata": {**patch["metadata"], "annotations": {UPGRADE_CORDON_ANNOTATION: value}}}
+
+
+async def drain_node(api: Client, name: str, settings: drain.Drain) -> None:
+    """Cordon and drain a node, and uncordon it if that fails. Raises as `drain.drained` does."""
+    undo = await begin_node(api, name, settings.timeout_s)
+    async with cordon.undone_on_failure(api, name, undo, settings.timeout_s):
+        if not bring_up.is_ready(await api.nodes.get(name)):
+            raise drain.DrainError(f"{name} is not Ready, so it cannot be drained")
+        await drain.evict_pods(api, name, settings)
 
 
 async def reboot_node(api: Client, layout: Layout, config: ClusterConfig, name: str) -> None:

@@ -64,6 +64,14 @@ def _drop_default_gates(config: ClusterConfig) -> ClusterConfig:
     return config if config.former_version_nodes else replace(config, feature_gates=config.features.switches)
 
 
+def describe_unfinished(config: ClusterConfig) -> str:
+    """Return what an upgrade that has failed has left to do, and how to finish it."""
+    left = ", ".join(node.name for node in config.nodes if node.name in config.former_version_nodes)
+    version = config.kubernetes_version
+    nodes = f", and these nodes still have the former version: {left}" if left else ""
+    return f"the upgrade to {version} is not finished{nodes}; run {describe_command(config, version)} to finish it"
+
+
 def describe_command(config: ClusterConfig, version: str) -> str:
     """Return the command that upgrades the cluster to a version, quoted for a message."""
     return f"`argosy upgrade --kubernetes-version {version}{cluster_name_flag(config.name)}`"

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from argosy.testing import Cluster
+import pytest
+
+from argosy.testing import Cluster, CommandFailed
 from tests.e2e import web
 
 NODE = "node-9"
@@ -26,14 +28,16 @@ def test_a_node_is_added_and_removed_and_no_request_is_lost(cluster: Cluster, lo
             vip = cluster.get("service", "web", "-n", space)["spec"]["clusterIP"]
             generator = load("node-1", f"http://{vip}/", 100, "--every-second")
             generator.wait_for_responders(2)
-            cluster.argosy("node remove", NODE)
+            refusal = cluster.argosy("node remove", "--force", NODE, check=False)
+            assert f"pod {space}/pioneer, which no controller replaces" in refusal
+            cluster.argosy("node remove", NODE, "--accept-loss")
             generator.wait_for_responders(4)  # A drain does not wait for the last pod's replacement.
             report = generator.finish()
             assert (report["failed"], len(report["answers"])) == (0, 4), report
             assert NODE not in nodes_with_pods(cluster, space), "the pod that nobody replaces is gone, too"
     finally:
         if NODE in cluster.processes():
-            cluster.argosy("node remove", "--force", NODE)
+            cluster.argosy("node remove", "--force", "--accept-loss", NODE)
     assert NODE not in cluster.processes()
     cluster.eventually(lambda: NODE not in cluster.kubectl("get", "nodes"))
 
@@ -75,3 +79,9 @@ def test_node_start_waits_for_a_fresh_ready_status(cluster: Cluster) -> None:
     cluster.argosy("node start", "node-2")
     assert boot() != before
     cluster.argosy("node start", "node-2")
+
+
+def test_starting_a_cluster_under_a_taken_name_does_not_delete_it(cluster: Cluster) -> None:
+    with pytest.raises(CommandFailed, match="already exists; choose another name"):
+        Cluster.start(cluster.name, nodes=9)
+    assert "node-1" in cluster.argosy("node list")

@@ -83,16 +83,24 @@ def test_nodes_follow_the_control_plane_and_a_blocked_or_killed_upgrade_resumes(
         cluster.apply(workload("Deployment"), workload("DaemonSet"))
         cluster.kubectl("create", "pdb", "keeper", "--selector=app=deployment", "--min-available=1")
         cluster.wait("deployment/deployment", "condition=Available")
+        cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "lonely"}, "spec": TEMPLATE["spec"]})
+        cluster.wait("pod/lonely", "condition=Ready")
+        with pytest.raises(CommandFailed, match="pod default/lonely, which no controller replaces"):
+            cluster.upgrade("1.36")
+        assert json.loads(cluster.kubectl("get", "--raw=/version"))["gitVersion"] == "v1.35.0"
 
         command = [sys.executable, "-m", "argosy.cli", "upgrade", "--kubernetes-version=1.36", "--name", cluster.name]
-        with subprocess.Popen(command) as upgrading:
+        with subprocess.Popen([*command, "--accept-loss"]) as upgrading:
             try:
                 cluster.eventually(lambda: describe_nodes(cluster), equals=[("v1.36.0", True), ("v1.35.0", True)])
                 assert "another command is upgrading" in cluster.argosy("upgrade", *command[4:5], check=False)
             finally:
                 upgrading.kill()
+        for blocked in ("status", "node add", "why"):
+            assert "--accept-loss` was interrupted" in cluster.argosy(blocked, check=False)
         with pytest.raises(CommandFailed, match=r"node-2.*disruption budget.*keeper"):
-            cluster.upgrade("1.36", drain_timeout_s=5)
+            cluster.upgrade("1.36", drain_timeout_s=5, accept_loss=True)
+        assert "the former version: node-2" in cluster.argosy("status")
         assert json.loads(cluster.kubectl("get", "--raw=/version"))["gitVersion"] == "v1.36.0"
         assert describe_nodes(cluster) == [("v1.36.0", True), ("v1.35.0", False)]
 

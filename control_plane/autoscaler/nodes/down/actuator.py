@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
-from argosy.control_plane.autoscaler.nodes import status
+from argosy.control_plane.autoscaler.nodes import node_data, status
 from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.down import scale_down
@@ -38,7 +38,7 @@ from argosy.control_plane.autoscaler.nodes.taints import (
 from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
 from argosy.control_plane.autoscaler.nodes.up.scale_up import find_unplaced_pods
 from argosy.controller import NODE_INDEX, Controller
-from argosy.lookup.resource_names import NODES, POD_DISRUPTION_BUDGETS, PODS
+from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUMES, POD_DISRUPTION_BUDGETS, PODS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -219,6 +219,8 @@ class ScaleDownActuator:
             self._utilizations[meta.name(node)] = inputs, used
             return used
 
+        volumes = node_data.list_node_volumes(self._owner.informer(PERSISTENT_VOLUMES).list())
+        instances = {item.name: item for items in self._guard.ownership.snapshot.instances.values() for item in items}
         return scale_down.find_unneeded_nodes(
             cluster.group_states,
             pods_on,
@@ -227,6 +229,7 @@ class ScaleDownActuator:
             self._settings,
             cluster.now_s,
             utilization_of,
+            lambda node, instance: node_data.find_kept_data(node, instances.get(instance), volumes),
         )
 
     def _pods_on(self, node: str) -> Sequence[JsonObject]:

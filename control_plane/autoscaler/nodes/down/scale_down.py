@@ -1,8 +1,8 @@
 """Decide which nodes are unneeded, track for how long, and choose the ones to remove now.
 
-A node is unneeded if its utilization is low, no pod blocks its drain, and its pods fit on other nodes. Removals are
-simulated one after another, so that two nodes never rely on each other's capacity. Upstream: core/scaledown/planner,
-eligibility, unneeded.
+A node is unneeded if its utilization is low, its disk holds no volume, no pod blocks its drain, and its pods fit on
+other nodes. Removals are simulated one after another, so that two nodes never rely on each other's capacity.
+Upstream: core/scaledown/planner, eligibility, unneeded.
 """
 
 from __future__ import annotations
@@ -91,11 +91,13 @@ def find_unneeded_nodes(
     settings: NodeAutoscalerConfig,
     now_s: float,
     utilization_of: Callable[[JsonObject, Sequence[JsonObject], NodeAutoscalerConfig], float] = compute_utilization,
+    find_kept_data: Callable[[JsonObject, str], str] = lambda _node, _instance: "",
 ) -> ScaleDownPlan:
     """Sort the groups' nodes into unneeded and unremovable.
 
     `get_simulation` is called only if a node is a candidate, and must always return the same simulation of the nodes
-    that can accept pods. That simulation is modified, and so is `pdbs`.
+    that can accept pods. That simulation is modified, and so is `pdbs`. `find_kept_data` takes a node and the name of
+    its instance, and names a volume or snapshot that keeps the node.
     """
     plan = ScaleDownPlan()
     candidates: list[UnneededNode] = []
@@ -110,11 +112,13 @@ def find_unneeded_nodes(
         for node in nodes:
             used = utilization_of(node, pods_on.get(meta.name(node), ()), state.settings)
             reason = _unremovable_reason(node, used, state.settings)
+            instance = state.instance_names.get(meta.name(node), meta.name(node))
             if reason:
                 plan.unremovable[meta.name(node)] = reason
+            elif data := find_kept_data(node, instance):
+                plan.unremovable[meta.name(node)] = f"it holds {data}"
             else:
                 move = drain.plan_drain(pods_on.get(meta.name(node), ()), pdbs, settings, now_s)
-                instance = state.instance_names.get(meta.name(node), meta.name(node))
                 candidates.append(UnneededNode(node, name, move, used, instance))
     candidates.sort(
         key=lambda item: (not item.drain_plan.is_empty, bool(item.drain_plan.pods), item.utilization, item.name)

@@ -10,7 +10,7 @@ from argosy import versions
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.verdict.changes.change import Change, NoEffect
 from argosy.deploy.chaos.verdict.changes.user_step import StepFailed, wait_for_step
-from argosy.deploy.nodes.evictions import TIMED_OUT
+from argosy.deploy.nodes.evictions import TIMED_OUT, describe_loss
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.objects import meta
 
@@ -37,6 +37,12 @@ async def upgrade_cluster(
     """Upgrade the control plane and then each node. Raises NoEffect, Stuck, StepFailed or Interrupted."""
     change.text = f"upgraded Kubernetes to {version}"
     flags = ["--kubernetes-version", version, "--name", change.cluster, "--timeout", f"{change.timeout_s:f}s"]
+    # The target's replicas must survive the loss of an emptyDir, but nobody has agreed to any other loss.
+    replicas = {meta.uid(pod) for pod in change.before if meta.controller_of(pod)}
+    placed = [pod for pod in (await change.client.pods.list(namespace="")).items if meta.spec(pod).get("nodeName")]
+    if others := [loss for pod in placed if (loss := describe_loss(pod)) and meta.uid(pod) not in replicas]:
+        raise NoEffect(f"its drains would delete {'; '.join(others)}; delete those pods first")
+    flags += ["--accept-loss"] * any(map(describe_loss, placed))
 
     async def call() -> str:
         return await run([sys.executable, "-P", "-m", "argosy.cli", "upgrade", *flags])

@@ -148,6 +148,24 @@ async def test_node_group_scales_up_and_down_over_grpc(
 
 
 @scene("site.run")
+async def test_node_whose_disk_may_hold_a_volume_is_reported_and_not_deleted(
+    provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: object) -> None:
+        raise ConnectionRefusedError("the API is down")
+
+    monkeypatch.setattr(bring_up, "create_client", refuse)
+    await provider.increase_size("small", 2)
+    used, empty = (item.name for item in site.nodes()[1:])
+    os.makedirs(f"{site.layout.node_dir(used)}/var/lib/local-path/pvc-1_shop_db")
+    found = await provider.list_instances("small")
+    assert ["the API is down" in item.kept_data for item in found] == [True, False]
+    with pytest.raises(ProviderError, match=f"node {used} holds data"):
+        await provider.delete_nodes("small", [empty, used])
+    assert not any(item.leaving for item in site.nodes())
+
+
+@scene("site.run")
 async def test_size_limits_and_node_names_are_enforced(
     provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness
 ) -> None:

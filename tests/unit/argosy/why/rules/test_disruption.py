@@ -2,6 +2,7 @@
 
 import pytest
 
+from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
 from argosy.why import Snapshot, unwell
 from tests.unit.argosy.why.objects import (
     NOW,
@@ -34,6 +35,13 @@ def test_correct_pdb_is_healthy_and_blocks_no_drain() -> None:
         pod("a", metadata={"labels": {"app": "other"}}),
     ).is_healthy
     assert causes_of(explain_first(CORDONED, pdb(), *WEB)) == ["it is cordoned and accepts no new pods"]
+
+
+def test_a_node_that_an_upgrade_has_cordoned_is_not_to_be_uncordoned_by_hand() -> None:
+    upgrading = node(spec={"unschedulable": True}, metadata={"annotations": {UPGRADE_CORDON_ANNOTATION: "{}"}})
+    (finding,) = explain_first(upgrading).findings
+    assert "an upgrade has cordoned" in finding.advice
+    assert "uncordon" not in finding.command
 
 
 UNCOUNTED = {"disruptionsAllowed": 0, "expectedPods": 0}

@@ -30,7 +30,9 @@ class Scans:
         self._nodes = []
         self._group = replace(group("g"), is_discovered=is_discovered)
         provider = SimpleNamespace(delete_nodes=self._accept, decrease_target_size=self._accept)
-        reader = ClusterReader(lambda: asyncio.sleep(0, self._nodes), lambda _: asyncio.sleep(0, self.pods))
+        reader = ClusterReader(
+            lambda: asyncio.sleep(0, self._nodes), lambda _: asyncio.sleep(0, self.pods), lambda: asyncio.sleep(0, ())
+        )
         self.guard = DeletionGuard(provider, reader, SETTINGS, SimpleNamespace(now=lambda: 1e9))
 
     async def _accept(self, *_: object) -> None:

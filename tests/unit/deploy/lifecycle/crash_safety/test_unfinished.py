@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from argosy.deploy.lifecycle.crash_safety import unfinished
+from argosy.deploy.lifecycle.crash_safety import accidents, unfinished
 from argosy.deploy.lifecycle.crash_safety.unfinished import ChangeTracker, UnfinishedError
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
@@ -53,3 +53,15 @@ def test_only_down_finishes_an_interrupted_down(saved: Layout) -> None:
 def test_a_start_that_fails_before_the_cluster_exists_leaves_nothing(layout: Layout) -> None:
     end_with(ValueError, layout, "up")
     assert not os.path.exists(layout.state_dir)
+
+
+def test_an_interrupted_upgrade_allows_only_a_restart_and_a_failed_one_is_a_warning(saved: Layout) -> None:
+    config = cluster.require_config(saved)
+    end_with(KeyboardInterrupt, saved, "upgrade")
+    with pytest.raises(UnfinishedError, match=r"`argosy upgrade` was interrupted .* run that command again to"):
+        unfinished.check_not_interrupted(saved, unfinished.COMMANDS_FINISHED_BY_UP)
+    unfinished.check_not_interrupted(saved, unfinished.COMMANDS_ALLOWING_RESTART)
+    assert not accidents.describe_failed_upgrade(saved, config)
+    end_with(OSError, saved, "upgrade")
+    assert not accidents.describe_interrupted_command(saved)
+    assert "is not finished; run `argosy upgrade" in accidents.describe_failed_upgrade(saved, config)

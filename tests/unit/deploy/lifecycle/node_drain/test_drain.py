@@ -7,9 +7,12 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from argosy.deploy.lifecycle.drain import EXCLUDE_NODE_LABEL, DrainError, drain_node
+from argosy.client import Client
+from argosy.deploy.lifecycle.node_drain.drain import Drain, DrainError, drained
+from argosy.deploy.lifecycle.node_drain.node_losses import LossError
 from argosy.objects import conditions, meta
 from argosy.objects import load_balancer as lb
+from argosy.objects.load_balancer import EXCLUDE_NODE_LABEL
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster
@@ -23,6 +26,11 @@ CONTROLLERS = (
 )  # fmt: skip
 LEASES = "leases.coordination.k8s.io"
 TIMEOUT_S = 60.0
+
+
+async def drain_node(api: Client, name: str, drain: Drain | None = None) -> None:
+    async with drained(api, name, drain or Drain(TIMEOUT_S)):
+        pass
 
 
 async def set_node_ready(cluster: Cluster, name: str, state: str = "True") -> None:
@@ -76,7 +84,7 @@ def run(body: Callable[[Cluster], Awaitable[None]]) -> None:
 async def test_drain_respects_pdbs_and_keeps_daemon_pods(cluster: Cluster) -> None:
     await cluster.create(PDBS, make_pdb(minAvailable=2))
     await cluster.settle()
-    draining = cluster.start(drain_node(cluster.client, "a", TIMEOUT_S))
+    draining = cluster.start(drain_node(cluster.client, "a"))
     while not draining.done():
         assert len(await nodes_with_ready_pods(cluster, "web")) >= 2
         await asyncio.sleep(0.1)
@@ -99,23 +107,23 @@ async def test_failed_drain_restores_the_nodes_cordon_state(cluster: Cluster, *,
     said = r"the drain of a timed out after 60 s: pod default/web-"
     said += r".*The disruption budget web needs 3 healthy"
     with pytest.raises(DrainError, match=said):
-        await drain_node(cluster.client, "a", TIMEOUT_S)
+        await drain_node(cluster.client, "a")
     assert "a" in await nodes_with_ready_pods(cluster, "web")
     assert await cordon_state(cluster, "a") == (before, False)
 
 
 @scene(run)
 async def test_drain_does_not_wait_for_pods_of_an_absent_node(cluster: Cluster) -> None:
-    await drain_node(cluster.client, "unknown", TIMEOUT_S)
+    await drain_node(cluster.client, "unknown")
     await cluster.create(PDBS, make_pdb(maxUnavailable=0))
     await cluster.settle()
-    draining = cluster.start(drain_node(cluster.client, "a", TIMEOUT_S))
+    draining = cluster.start(drain_node(cluster.client, "a"))
     await cluster.settle()
     assert not draining.done()
     await set_node_ready(cluster, "a", "Unknown")
     await cluster.settle(1)
     assert draining.done()
-    await drain_node(cluster.client, "a", TIMEOUT_S)
+    await drain_node(cluster.client, "a")
 
 
 @scene(run)
@@ -125,8 +133,8 @@ async def test_drain_waits_for_load_balancer_addresses_to_move(cluster: Cluster)
     kind = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}
     await cluster.create(LEASES, {**kind, "metadata": {**about, "annotations": annotations}, "spec": {}})
     with pytest.raises(DrainError, match=r"it still holds the load balancer addresses 10\.77\.200\.1"):
-        await drain_node(cluster.client, "a", TIMEOUT_S)
-    draining = cluster.start(drain_node(cluster.client, "a", TIMEOUT_S))
+        await drain_node(cluster.client, "a")
+    draining = cluster.start(drain_node(cluster.client, "a"))
     await cluster.settle(10)
     assert not draining.done()
     assert await cordon_state(cluster, "a") == (True, True)
@@ -134,3 +142,33 @@ async def test_drain_waits_for_load_balancer_addresses_to_move(cluster: Cluster)
     await cluster.patch(LEASES, f"{lb.LEASE_NAMESPACE}/{lb.lease_name('a')}", change)
     await cluster.settle(1)
     assert draining.done()
+
+
+async def add_bare_pod(cluster: Cluster, name: str, phase: str = "Running") -> None:
+    spec = {"nodeName": "a", "containers": [{"name": "c", "image": "app"}]}
+    about = {"name": name, "namespace": "default", "labels": {"app": name}}
+    await cluster.create("pods", {"apiVersion": "v1", "kind": "Pod", "metadata": about, "spec": spec})
+    await cluster.patch("pods", f"default/{name}", {"status": {"phase": phase}}, "status")
+
+
+@scene(run)
+async def test_drain_evicts_nothing_while_a_pod_would_be_lost(cluster: Cluster) -> None:
+    await add_bare_pod(cluster, "lonely")
+    with pytest.raises(LossError, match=r"pod default/lonely, which no controller replaces\n.*--accept-loss"):
+        await drain_node(cluster.client, "a")
+    assert not any(map(meta.is_deleting, await cluster.list("pods")))
+    assert await cordon_state(cluster, "a") == (False, False)
+
+
+@scene(run)
+async def test_blocked_drain_knows_the_pods_that_it_has_destroyed(cluster: Cluster) -> None:
+    await add_bare_pod(cluster, "lonely")
+    await add_bare_pod(cluster, "done", "Succeeded")
+    await cluster.create(PDBS, make_pdb(maxUnavailable=0))
+    await cluster.settle()
+    drain = Drain(TIMEOUT_S, accept_loss=True, keeps_finished_pods=True)
+    with pytest.raises(DrainError):
+        await drain_node(cluster.client, "a", drain)
+    assert drain.lost == ["pod default/lonely, which no controller replaces"]
+    assert await cluster.get("pods", "default/lonely") is None
+    assert await cluster.get("pods", "default/done") is not None
