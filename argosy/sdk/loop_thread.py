@@ -25,6 +25,8 @@ MAX_PREFETCHED: Final = 512
 """How many items of a stream are read ahead. Handing them over together saves a thread switch for each."""
 MAX_PREFETCHED_MESSAGES: Final = 4
 """The same limit for messages, each of which may hold megabytes of items."""
+STOP_TIMEOUT_S: Final = 10.0
+"""How long cancelled tasks may take to end."""
 
 
 class LoopThread:
@@ -35,6 +37,7 @@ class LoopThread:
         self._pid = os.getpid()
         self._submitting = threading.Lock()
         self._is_stopped = False
+        self._pending: set[concurrent.futures.Future[Any]] = set()
         self._thread = threading.Thread(target=self._loop.run_forever, name="argosy-client", daemon=True)
         self._thread.start()
 
@@ -61,12 +64,14 @@ class LoopThread:
                 work.close()
                 raise errors.unavailable("the client is closed")
             future = asyncio.run_coroutine_threadsafe(_collecting_warnings(work, warnings), self._loop)
+            self._pending.add(future)
         try:
             return future.result()
         except concurrent.futures.CancelledError:
             raise errors.unavailable("the client is closed") from None
         finally:
             future.cancel()
+            self._pending.discard(future)
             if warnings:
                 server_warnings.warn(warnings)
 
@@ -76,15 +81,23 @@ class LoopThread:
             self._loop.call_soon_threadsafe(task.cancel)
 
     def stop(self) -> None:
-        """Cancel whatever is still running, and end the thread."""
+        """Cancel whatever is still running, and end the thread. Code that does not end in time is abandoned."""
         with self._submitting:
             if not self.is_usable:
                 return
             self._is_stopped = True
-        asyncio.run_coroutine_threadsafe(_cancel_other_tasks(), self._loop).result()
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
-        self._loop.close()
+        cancelling = asyncio.run_coroutine_threadsafe(_cancel_other_tasks(), self._loop)
+        # The wait inside the loop never ends if a task blocks the loop's thread.
+        if concurrent.futures.wait([cancelling], 2 * STOP_TIMEOUT_S).done and not cancelling.result():
+            self._loop.call_soon_threadsafe(self._loop.stop)
+            self._thread.join()
+            self._loop.close()
+            return
+        # The daemon thread keeps the tasks and never runs them again. If they were garbage collected, one that
+        # catches every exception would catch GeneratorExit too, and spin for good.
+        self._loop.call_soon_threadsafe(_block_for_good, asyncio.all_tasks(self._loop))
+        for future in list(self._pending):
+            future.cancel()
 
 
 async def _collecting_warnings(work: Coroutine[Any, Any, T], warnings: list[str]) -> T:
@@ -92,12 +105,22 @@ async def _collecting_warnings(work: Coroutine[Any, Any, T], warnings: list[str]
     return await work
 
 
-async def _cancel_other_tasks() -> None:
-    tasks = asyncio.all_tasks() - {asyncio.current_task()}
-    for task in tasks:
-        task.cancel()
-    await asyncio.gather(*tasks, return_exceptions=True)
+async def _cancel_other_tasks() -> bool:
+    """Cancel all other tasks, and return whether any is left when the time is up."""
+    # A task can miss one cancellation, as in `asyncio.wait_for` before Python 3.12, or start another as it ends.
+    for _ in range(2):
+        if tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait([asyncio.gather(*tasks, return_exceptions=True)], timeout=STOP_TIMEOUT_S / 2)
+    if any(not task.done() for task in tasks):
+        return True
     await asyncio.get_running_loop().shutdown_asyncgens()
+    return False
+
+
+def _block_for_good(_: object) -> None:
+    threading.Event().wait()
 
 
 class _Prefetcher(Generic[T]):
