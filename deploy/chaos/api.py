@@ -331,8 +331,8 @@ class Chaos:
         So are the options `namespace`, `service`, `duration_s`, `seed`, `schedule`, `kinds`, `leader`, `only`,
         `corrupt_path`, `clients`, `rate`, `timeout_s`, `recovery_timeout_s`, `linearizable`, `check_budget`,
         `password_secret`, `isolation`, `check_as`, `shrink_s`, `report`, `overlap`, `operator`, `max_downtime_s` and
-        `trust_steps`. `steps` is a list of command lines, lists of words, or functions without arguments. A step and
-        a lost volume are not undone.
+        `trust_steps`. `steps` is a list of command lines, lists of words, or functions without arguments, and
+        `step_until` is one of these. A step and a lost volume are not undone.
 
         Raises `ChaosTestFailed` if the test fails or is inconclusive, unless `check` is false.
         """

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from argosy.deploy.chaos.verdict.anomalies import build_final_read, check_writes
+from argosy.deploy.chaos.verdict.anomalies import build_final_read, compare
 from argosy.deploy.chaos.verdict.history import ClientOperation, Value
 from argosy.deploy.chaos.verdict.traffic.keys import MIN_KEYS, Keys
 from tests.bench.table import Table
@@ -47,9 +47,9 @@ def check(size: int) -> tuple[int, float, int]:
             if value % 100 != 1:
                 values[keys.key_of(value)].append(value)
     begun_s = time.process_time()
-    (lost,) = check_writes(history, build_final_read(history, by_key))
+    lost = compare(history, build_final_read(history, by_key))["lost"]
     return (
-        len(lost.operations),
+        len(lost),
         time.process_time() - begun_s,
         resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10,
     )

@@ -52,6 +52,12 @@ class Server:
     """Whether it promises that, so that it is tested with `--linearizable`."""
     uses_clock: ClassVar[bool] = False
     """Whether its test includes `skew-clock`, which is not a default kind."""
+    can_delete: ClassVar[bool] = False
+    """Whether it has `on_delete`, so that it is tested with deletions."""
+    changes: ClassVar[tuple[str, ...]] = ()
+    """The planned changes that it promises to survive. Its test then has these instead of the default faults."""
+    max_downtime_s: ClassVar[float | None] = None
+    """How long it promises that one of them stops the writes to a key at most."""
 
     def __init__(self, machine: Machine) -> None:
         self.machine = machine

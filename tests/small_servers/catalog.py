@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.small_servers import proxies, replicated, single
+from tests.small_servers import leaderless, proxies, replicated, single
 from tests.small_servers.base import Server, Store
 
 MISTAKES: dict[type[Server], str] = {
@@ -22,6 +22,10 @@ MISTAKES: dict[type[Server], str] = {
     proxies.TimeoutLooksDefinite: "appeared",
     proxies.MismatchedResponses: "lost misplaced behind unrecovered",
     proxies.UnfencedLease: "lost",
+    proxies.UnreplicatedShards: "downtime",
+    leaderless.RepairsOnlyAtStart: "lost",
+    leaderless.ForgetsTombstones: "resurrected",
+    leaderless.StrandsData: "lost",
     replicated.AsynchronousReplication: "lost",
     replicated.NetworkErrorCounts: "lost",
     replicated.SplitBrain: "lost",
@@ -44,7 +48,10 @@ AWKWARD: tuple[type[Server], ...] = (
     proxies.BehindProxy,
     single.AnswersAfterTimeout,
     single.NewAddress,
+    proxies.ShardsRestartInTurn,
+    leaderless.SlowToRepair,
+    leaderless.Shrinkable,
 )
-BASES: tuple[type[Server], ...] = (Store, replicated.Raft, replicated.LinearizableRaft)
+BASES: tuple[type[Server], ...] = (Store, replicated.Raft, replicated.LinearizableRaft, leaderless.Mirrored)
 """These must pass too, or the mistakes that build on them could fail for another reason."""
 SERVERS = {each.__name__: each for each in (*MISTAKES, *AWKWARD, *BASES)}

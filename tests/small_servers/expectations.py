@@ -20,9 +20,10 @@ def choose_options(server: type[Server], seed: int) -> dict[str, Any]:
     return {
         "seed": seed,
         "duration_s": 60 * len(list_targets(server)),
-        "recovery_timeout_s": 90,
+        "recovery_timeout_s": 60,
         "linearizable": server.is_linearizable,
-        "kinds": (*DEFAULT_KINDS, "skew-clock") if server.uses_clock else None,
+        "kinds": (*DEFAULT_KINDS, "skew-clock") if server.uses_clock else server.changes or None,
+        "max_downtime_s": server.max_downtime_s,
     }
 
 

@@ -48,6 +48,23 @@ class Sharded(Store):
         return await self.machine.call(owner, {"op": "read", "key": key}, TIMEOUT_S)
 
 
+class ShardsRestartInTurn(Sharded):
+    """Is correct. Each shard takes 25 s to restart, which it admits, so some shard is down for much longer."""
+
+    changes = ("rolling-restart",)
+    max_downtime_s = 60
+
+    async def start(self) -> None:
+        await super().start()
+        await self.machine.sleep(25 if self.values else 0)
+
+
+class UnreplicatedShards(ShardsRestartInTurn):
+    """Promises a rollout without much downtime, but has no replica of the shard that restarts (Redis Cluster)."""
+
+    max_downtime_s = 18
+
+
 class RetriesWithoutIds(BehindProxy):
     """Sends a write again after a timeout, and nothing drops the duplicate (Redpanda 21.10)."""
 

@@ -17,12 +17,13 @@ class Raft(Server):
 
     replicas = 3
     majority = 2
+    can_delete = True
 
     async def start(self) -> None:
         self.peers = [name for name in self.machine.members if name != self.machine.name]
         self.term, self.committed, self.leader = max(self.machine.load("term"), default=0), 0, ""
         self.log: list[list] = []
-        """The term, key and value of each entry."""
+        """The term, key and value of each entry. A deletion has the negative value."""
         for index, entry in self.machine.load("log"):
             self.log[index:] = [entry]
         self.wait_for_leader()
@@ -160,11 +161,16 @@ class Raft(Server):
         self.put(len(self.log), [[self.term, key, value]])
         await self.commit()
 
+    async def on_delete(self, key: str, value: int) -> None:
+        await self.on_write(key, -value)
+
     def count_visible(self) -> int:
         return self.committed
 
     async def on_read(self, key: str) -> Message:
-        return {"values": [value for _, each, value in self.log[: self.count_visible()] if each == key]}
+        values = [value for _, each, value in self.log[: self.count_visible()] if each == key]
+        deleted = {-value for value in values}
+        return {"values": [value for value in values if value > 0 and value not in deleted]}
 
 
 class Lagging(Raft):

@@ -17,6 +17,9 @@ from unittest import mock
 
 from argosy.deploy.chaos.schedule import Step
 from argosy.deploy.chaos.verdict import run
+from argosy.deploy.chaos.verdict.changes.change import Change
+from argosy.deploy.chaos.verdict.changes.guard import Writes
+from argosy.deploy.chaos.verdict.changes.runner import Outcome
 from argosy.deploy.chaos.verdict.injection.faults import SKEWS_S, ActiveFault
 from argosy.deploy.chaos.verdict.injection.victims import Victims
 from argosy.deploy.chaos.verdict.options import ChaosTestOptions
@@ -113,7 +116,8 @@ class Pod:
 
     async def replace(self) -> None:
         self.is_terminating = True
-        await self.listener.stop()
+        if self.listener:
+            await self.listener.stop()
         self.kill()
         self.address = ""
         if self._kind.controller == "Deployment":
@@ -126,7 +130,7 @@ class Pod:
 
 
 class Cluster:
-    """Stands in for the `Application` and the `Injector` of a cluster with one node."""
+    """Stands in for the `Application`, the `Injector` and the `ChangeRunner` of a cluster with one node."""
 
     def __init__(self, loop: VirtualLoop, kind: type[Server], seed: int) -> None:
         self.loop, self.random, self._hosts = loop, Random(seed), itertools.count(1)
@@ -139,12 +143,12 @@ class Cluster:
         self.events, self.logs, self.owners = (
             [],
             SimpleNamespace(list_lines=list),
-            SimpleNamespace(above=lambda _: []),
+            SimpleNamespace(above=lambda _: [], client=None),
         )
         self.pods_on = self.pod_cidrs_of = self.note_killed = lambda _: []
         self.list_silent_nodes = self.is_in_backoff_after_kill = list
         self.remember_workloads = self.explain_deleted_target = str
-        self.is_behind_service = False
+        self.is_behind_service, self.config = False, SimpleNamespace(name="simulated")
         self._boot(self._pods, 0)
 
     def allocate_address(self) -> str:
@@ -205,6 +209,22 @@ class Cluster:
         for pod in pods:
             pod.spawn(pod.boot(delay_s + self.random.random()))
 
+    async def prepare(self, *_: object) -> None:
+        pass
+
+    async def run(self, kind: str, change: Change, writes: Writes, **_: object) -> Outcome:
+        pods = self._list(0) if kind == "rolling-restart" else self._list(0)[-1:]
+        for pod in reversed(pods):
+            if kind == "scale":
+                self._pods.remove(pod)
+                pod.kill()
+                await asyncio.sleep(change.hold_s)
+                await writes.judge()
+                self._pods.append(pod)
+            await pod.replace()
+        change.text, change.hit = kind, [pod.name for pod in pods]
+        return Outcome()
+
     def inject(self, step: Step, victims: Victims) -> ActiveFault:
         pods, kind = [pod for pod in self._pods if pod.name in victims.names], step.fault.kind
         first = pods[0]
@@ -252,6 +272,9 @@ class _Connection(workloads.Connection):
     async def write(self, key: str, value: int) -> None:
         await self._send(op="write", key=key, value=value)
 
+    async def delete(self, key: str, value: int) -> None:
+        await self._send(op="delete", key=key, value=value)
+
     async def read(self, key: str) -> list[int]:
         return (await self._send(op="read", key=key))["values"]
 
@@ -271,7 +294,8 @@ def run_test(server: type[Server], seed: int, **changes: object) -> ChaosTestRes
 
         stop = SimpleNamespace(is_set=bool, wait=wait)
         thread, guard = SimpleNamespace(run=loop.run_until_complete), AddressGuard(bool, print)
-        bed = Testbed(options, workloads.Workload(cluster.connect), cluster, cluster, thread, stop, print, guard, int)
+        workload = workloads.Workload(cluster.connect, has_delete=server.can_delete)
+        bed = Testbed(options, workload, cluster, cluster, thread, stop, print, guard, int, cluster)
         try:
             stop.wait(START_S)
             run._test("simulated", bed, SimpleNamespace(why_no_power_cut=lambda *_: ""), result)

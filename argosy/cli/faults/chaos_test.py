@@ -30,7 +30,7 @@ BROKEN_SETUP: Final = 2
 FLAG_HEADINGS: Final = {
     "Workload options": "--workload --password-secret --service --clients --rate --timeout",
     "Fault options": "--duration --seed --schedule --kinds --leader --only --overlap --corrupt-path",
-    "Change options": "--step --trust-steps --operator --max-downtime",
+    "Change options": "--step --step-until --trust-steps --operator --max-downtime",
     "Check options": "--recovery-timeout --linearizable --isolation --check-as --check-budget --shrink",
     "General options": "--report --output --namespace --name --help",
 }
@@ -100,6 +100,13 @@ class Options:
             "undone. Can be repeated."
         ),
     ] = None
+    step_until: Annotated[
+        str,
+        typer.Option(
+            help="A step is over once this command succeeds. By default, that is when the pods have settled and the "
+            "conditions of their operator's resource are as before."
+        ),
+    ] = ""
     trust_steps: Annotated[
         bool, typer.Option("--trust-steps", help="Count a step as tested even if it changes no pod, or removes some.")
     ] = False
@@ -107,7 +114,10 @@ class Options:
         str, typer.Option(help="The operator to kill, such as cnpg-system:deployment/cnpg, if it cannot be inferred.")
     ] = ""
     max_downtime: Annotated[
-        str, typer.Option(help="Fail if a restart, drain, scaling, upgrade or step stops writes for longer in total.")
+        str,
+        typer.Option(
+            help="Fail if a restart, drain, scaling, upgrade or step stops the writes to any key for longer in total."
+        ),
     ] = ""
     corrupt_path: Annotated[str, typer.Option(help="Files that corrupt may damage, such as '/data/*.log'.")] = ""
     recovery_timeout: Annotated[str, typer.Option(help="How long the target may take to recover.")] = "3m"
@@ -155,7 +165,8 @@ def check_application(options: Options) -> None:
     from argosy.deploy.chaos.verdict.summary import build_json
     from argosy.recording.redaction import redact_json
 
-    print(json.dumps(redact_json(build_json(result)), indent=1) if as_json else _redact(str(result), options.name))
+    text = json.dumps(redact_json(build_json(result)), indent=1) if as_json else _redact(str(result), options.name)
+    print(text, flush=True)  # A thread that the workload has started may delay the exit.
     raise typer.Exit(result.exit_code)
 
 
@@ -210,6 +221,7 @@ def _run(options: Options, as_json: bool) -> ChaosTestResult:
         schedule=options.schedule,
         leader=options.leader,
         steps=options.step or (),
+        step_until=options.step_until,
         trust_steps=options.trust_steps,
         operator=options.operator,
         overlap=options.overlap,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Final
 
@@ -34,8 +34,6 @@ from argosy.deploy.chaos.verdict.waiting import Waiter
 from argosy.host import RealClock
 from argosy.objects import meta
 
-POD_PATIENCE_S: Final = 45.0
-"""How long the next fault waits for pods that are not ready although writes are acknowledged."""
 LEAD_S: Final = 3.0
 """How long the clients write after a recovery, at least, before the next fault."""
 INJECTION_ATTEMPTS: Final = 3
@@ -46,7 +44,7 @@ SLOW_FAULT_S: Final = 5.0
 class Attempt:
     """One run of a schedule, with values of its own. `run` fills in the result."""
 
-    def __init__(self, bed: Testbed, result: ChaosTestResult) -> None:
+    def __init__(self, bed: Testbed, result: ChaosTestResult, *, is_patient: bool = True) -> None:
         self._bed, self._options, self._application, self._result = bed, bed.options, bed.application, result
         self._origin_s = RealClock().monotonic()
         servers = GuardedServers(bed.application, bed.guard, bed.options.namespace)
@@ -56,7 +54,7 @@ class Attempt:
         self._clients = make_clients(bed.workload, servers, bed.options, self._keys, self._now_s)
         self._clients.is_pod_ready = bed.application.is_named_pod_ready
         self._waiter = Waiter(bed, self._clients, result, self._now_s)
-        self._checks = Checks(bed, self._clients, self._waiter, result)
+        self._checks = Checks(bed, self._clients, self._waiter, result, is_patient=is_patient)
         self._members = coverage.Membership()
         self._lead_s = min(LEAD_S, bed.options.duration_s / 20)
 
@@ -120,7 +118,7 @@ class Attempt:
     def _run_faults(self, steps: dict[int, Step], required: int, idle_s: float) -> str:
         """Inject and heal the faults. Return why the target did not recover, or an empty string."""
         waiter, stop, timeout_s = self._waiter, self._bed.stop, self._options.recovery_timeout_s
-        start_s, ready_s = self._now_s(), 0.0
+        start_s = self._now_s()
         waiter.sleep_until(start_s + next((step.at_s for step in steps.values()), idle_s))
         if not stop.is_set() and not self._checks.check_before_faults():
             waiter.say("writes are missing although no fault has run")
@@ -135,7 +133,7 @@ class Attempt:
             if index >= required and self._now_s() + step.for_s > start_s + self._options.duration_s:
                 self._result.warn(f"recovery was slow, so there was no time for faults {number} and later")
                 break
-            waiter.sleep_until(max(start_s + step.at_s, ready_s + self._lead_s))
+            waiter.sleep_until(start_s + step.at_s)
             # A fault that finds no write in flight proves nothing.
             if (problem := waiter.wait_for_write(self._now_s())) or stop.is_set():
                 return problem
@@ -146,11 +144,14 @@ class Attempt:
                 break  # Nobody knows what a failed step has left behind.
             if problem := problem or waiter.wait_for_write(fault.healed_s):
                 return problem
-            is_ready = not waiter.wait_for_pods(min(POD_PATIENCE_S, timeout_s))
+            # The next fault could restart a pod that would never have become ready by itself.
+            if problem := waiter.wait_for_pods(timeout_s, steady_s=self._lead_s):
+                return problem
+            for each in self._result.faults[-len(group) :]:
+                each.recovered_s = each.recovered_s or max(each.healed_s, self._now_s() - self._lead_s)
             is_last = index + len(group) == len(steps) or stop.is_set()
-            if not is_last and not self._checks.check_after(fault, are_pods_ready=is_ready):
-                break
-            ready_s = self._now_s()
+            if is_last or not self._checks.check_after(fault):
+                return self._checks.problem
         return waiter.wait_for_pods(timeout_s, steady_s=self._lead_s)
 
     def _is_pointless(self, step: Step) -> bool:
@@ -174,7 +175,7 @@ class Attempt:
                     running.append(begun)
                     waiter.say(f"fault {number}: {fault.text}", fault.begun_s)
                 else:
-                    fault.healed_s = self._now_s()
+                    fault.healed_s, fault.roles = self._now_s(), {}
                     waiter.say(f"fault {number} had no effect: {fault.problem}")
             while not self._bed.stop.is_set() and not all(each.is_ended for each in running):
                 waiter.wait_for(lambda: any(each.is_due() and not each.is_ended for each in running), math.inf)
@@ -195,6 +196,7 @@ class Attempt:
             if not self._waiter.wait_for(lambda: not bed.ask(active.outstanding), timeout_s, "waiting for pods"):
                 outstanding = "" if bed.stop.is_set() else bed.ask(active.outstanding)
         fault.healed_s = self._now_s()
+        fault.roles = {pod: role for pod, role in fault.roles.items() if pod in fault.pods}
         lasted_s = fault.healed_s - fault.begun_s
         if isinstance(ended, RunningChange):
             fault.text += f", which took {lasted_s:.0f} s" * (fault.counts and not fault.is_stuck)
@@ -207,13 +209,21 @@ class Attempt:
 
     def _inject(self, step: Step, fault: FaultRun, running: Sequence[Running]) -> Running | None:
         earlier, busy = self._result.faults[:-1], [pod for each in running for pod in each.fault.pods]
-        for _ in range(INJECTION_ATTEMPTS):
+        for attempt in range(INJECTION_ATTEMPTS):
             try:
-                known = self._find_leaders() if step.fault.targets[0] in (WRITER, NEXT_POD) else Leaders()
+                # While another fault is in effect, the leader may be frozen, and a wait would prolong that fault.
+                known = self._find_leaders(waits=step.fault.targets[0] in (WRITER, NEXT_POD) and not running)
+                former = [pod for each in running for pod, role in each.fault.roles.items() if role == "leader"]
+                known = Leaders(known.named, known.writers, former)
                 if step.fault.targets[0] == WRITER and not running:
                     known = self._wait_for_ready_leader(step, known)
                 self._note_members()
-                victims = self._bed.ask(partial(choose_victims, step, self._application, known, earlier, busy))
+                # Not every fault can be injected into a pod that has another, so a further attempt leaves that out.
+                choose = partial(
+                    choose_victims, step, self._application, known, earlier, busy, spares_busy=attempt > 0
+                )
+                victims = self._bed.ask(choose)
+                fault.roles = self._bed.ask(partial(known.list_roles, self._application, len(self._options.targets)))
                 fault.begun_s, fault.problem, fault.pods = self._now_s(), "", victims.names
                 begun = self._start(step, fault, victims, running)
             except (UserError, OSError) as error:
@@ -242,12 +252,15 @@ class Attempt:
             return TimedFault(self._bed, step, fault, self._now_s, self._bed.injector.inject(step, victims))
         change = RunningChange(self._bed, step, fault, self._result)
         change.start(
-            victims, self._clients, lambda: any(each is not change and not each.is_ended for each in running)
+            victims,
+            self._clients,
+            self._checks,
+            lambda: any(each is not change and not each.is_ended for each in running),
         )
         return change
 
-    def _find_leaders(self) -> Leaders:
-        """Return who leads. If the user can tell, wait a while for an election to end."""
+    def _find_leaders(self, *, waits: bool = True) -> Leaders:
+        """Return who leads. If the user can tell, and with `waits`, wait a while for an election to end."""
         bed, named = self._bed, list[str]()
 
         def is_named() -> bool:
@@ -260,10 +273,10 @@ class Attempt:
         source = f"--leader {self._options.leader}" if self._options.leader else "the workload's `leader`"
         warning = f"{source} did not always name a pod of the target"
         # After one long wait in vain, the next faults do not wait again.
-        patience_s = (
-            0.0 if warning in self._result.warnings else min(START_TIMEOUT_S, self._options.recovery_timeout_s)
-        )
-        if (self._options.leader or bed.workload.has_leader) and not self._waiter.wait_for(is_named, patience_s):
+        is_patient = waits and warning not in self._result.warnings
+        patience_s = min(START_TIMEOUT_S, self._options.recovery_timeout_s) if is_patient else 0.0
+        can_tell = self._options.leader or bed.workload.has_leader
+        if can_tell and not self._waiter.wait_for(is_named, patience_s) and waits:
             self._result.warn(warning)
         return Leaders(named, bed.ask(self._clients.list_writers))
 
@@ -295,6 +308,9 @@ class Attempt:
         self._note_members()
         kinds = [kind for kind in KINDS if kind in self._options.fault_kinds]
         self._result.coverage = coverage.tabulate(self._result, self._members, self._options.targets, kinds)
+        self._result.role_coverage = coverage.tabulate_roles(
+            self._result, self._members, self._options.targets, kinds
+        )
 
     def _measure_downtime(self, start_s: float, stopped_s: float, *, is_cut_short: bool) -> None:
         result, min_s = self._result, max(1.0, 2 * self._clients.interval_s)
@@ -310,17 +326,30 @@ class Attempt:
             ends = [each.ended_s for each in served if each.ended_s >= stopped_s]
             until_s, is_open = min(ends, default=max(stopped_s, *(each.ended_s for each in writes))), not ends
         outages = availability.find_outages(served, until_s, min_s)
-        # The checks before the clients started have gaps of their own.
-        clipped = [availability.Outage(max(each.begun_s, start_s), each.ended_s) for each in outages]
-        result.outages = [each for each in self._clients.gate.subtract_holds(clipped) if each.length_s >= min_s]
+
+        def clean(found: Iterable[availability.Outage]) -> list[availability.Outage]:
+            # The checks before the clients started have gaps of their own.
+            clipped = [
+                each._replace(begun_s=max(each.begun_s, start_s)) for each in availability.merge_outages(found)
+            ]
+            return [each for each in self._clients.gate.subtract_holds(clipped) if each.length_s >= min_s]
+
+        # The empty name stands for the keys that were down only when all were.
+        own = {"": [], **self._clients.failing_keys.list_outages()}
+        by_key = {key: clean([*outages, *each]) for key, each in own.items()}
+        result.worst_key = max(by_key, key=lambda key: availability.sum_outages(by_key[key]))
+        result.outages = by_key[result.worst_key]
+        of_any = [outage for each in by_key.values() for outage in each]
         last_s = max((each.begun_s for each in served), default=0.0)
         for index, fault in enumerate(result.faults, 1):
             later = (each.begun_s for each in result.faults[index:] if not each.overlaps)
             next_s = next(later, self._now_s())
-            fault.downtime_s = sum(each.length_s for each in result.outages if fault.begun_s < each.ended_s <= next_s)
-            is_down = is_open and any(fault.begun_s < each.ended_s == until_s <= next_s for each in result.outages)
+            fault.downtime_s = max(availability.sum_outages(each, fault.begun_s, next_s) for each in by_key.values())
+            is_down = is_open and any(fault.begun_s < each.ended_s == until_s <= next_s for each in of_any)
             if last_s > fault.healed_s and not is_down:
-                fault.time_to_recover_s = availability.time_to_recover_s(result.outages, fault.healed_s, next_s)
+                fault.time_to_recover_s = availability.time_to_recover_s(of_any, fault.healed_s, next_s)
+            ended_s = max(fault.recovered_s or next_s, fault.healed_s + (fault.time_to_recover_s or 0.0))
+            fault.failed_share = availability.measure_failed_share(writes, fault.begun_s, ended_s)
 
     def _clean_up(self) -> None:
         result = self._result

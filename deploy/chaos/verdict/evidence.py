@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import functools
+import heapq
 from collections import defaultdict
 from collections.abc import Iterator
+from typing import Any
 
 import orjson
 
@@ -17,17 +19,43 @@ from argosy.recording.text_redaction import LineRedactor, redact_text
 
 
 def render_history(result: ChaosTestResult) -> bytes:
-    """Return one line of JSON for each operation, with the anomalies that it shows."""
+    """Return one line of JSON for each operation and each read of a check, with the anomalies that it shows."""
+    lines = heapq.merge(_list_operations(result), _list_check_reads(result), key=lambda line: line["begun_s"])
+    text = bytearray()
+    for line in lines:
+        text += orjson.dumps(line, option=orjson.OPT_APPEND_NEWLINE)
+    return bytes(text)
+
+
+def _list_check_reads(result: ChaosTestResult) -> Iterator[dict[str, Any]]:
+    for each in result.check_reads:
+        yield {
+            "kind": "read",
+            "key": each.key,
+            "count": each.count,
+            "pod": each.pod,
+            "begun_s": each.begun_s,
+            "ended_s": each.ended_s,
+            "outcome": "acknowledged",
+            "was_unready": False,
+            "error": "",
+            "anomalies": (),
+            "check": each.occasion,
+            "wrong": each.wrong,
+        }
+
+
+def _list_operations(result: ChaosTestResult) -> Iterator[dict[str, Any]]:
     anomalies: dict[int, list[str]] = {}
     for anomaly in result.anomalies:
         for operation in anomaly.operations:
             anomalies.setdefault(id(operation), []).append(anomaly.kind)
-    lines, redact = bytearray(), functools.cache(redact_text)
+    redact = functools.cache(redact_text)
     for each in result.operations:
         line: dict[str, object] = {
             "kind": each.kind,
             "key": each.key,
-            **({"value": each.value} if each.kind == "write" else {"count": len(each.seen)}),
+            **({"value": each.value} if each.kind != "read" else {"count": len(each.seen)}),
             "pod": each.pod,
             "begun_s": each.begun_s,
             "ended_s": each.ended_s,
@@ -38,8 +66,7 @@ def render_history(result: ChaosTestResult) -> bytes:
         }
         if isinstance(each, Transaction):
             line |= {"transaction": each.number, "steps": encode_steps(each)}
-        lines += orjson.dumps(line, option=orjson.OPT_APPEND_NEWLINE)
-    return bytes(lines)
+        yield line
 
 
 def render_log(result: ChaosTestResult) -> bytes:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, Literal
 
 import msgspec
@@ -16,7 +16,7 @@ Value = int | str
 class Operation(msgspec.Struct, omit_defaults=True):
     """One request. All times are nanoseconds on the same clock."""
 
-    kind: Literal["write", "read", "stale-read"]
+    kind: Literal["write", "read", "stale-read", "delete"]
     begun: int
     done: int = 0
     """When it was acknowledged, or 0 if it was not."""
@@ -25,7 +25,7 @@ class Operation(msgspec.Struct, omit_defaults=True):
 
 
 class ClientOperation(Operation, gc=False):
-    """An operation of a workload: a write adds a value to a key, and a read returns all values of a key.
+    """An operation of a workload: a write adds a value to a key, a delete removes it, and a read returns all.
 
     No value is written twice. Times count from the start of the test.
     """
@@ -43,6 +43,8 @@ class ClientOperation(Operation, gc=False):
     """Whether the error proves that the write did not happen. After any other error, its outcome is unknown."""
     was_unready: bool = False
     """Whether the pod acknowledged it while it was not ready, or was terminating."""
+    is_check: bool = False
+    """Whether a check made it, such as a marker, and not one of the clients."""
 
     @property
     def outcome(self) -> Literal["acknowledged", "rejected", "unknown"]:
@@ -58,3 +60,8 @@ class ClientOperation(Operation, gc=False):
     def ended_s(self) -> float:
         """When it was acknowledged or failed, in seconds."""
         return (self.done or self.failed or self.begun) / NS_PER_S
+
+
+def find_deletions(operations: Iterable[ClientOperation]) -> dict[int, ClientOperation]:
+    """Return, by value, the deletions that have or may have happened. Such a value need not be there any more."""
+    return {each.value: each for each in operations if each.kind == "delete" and not each.is_rejected}

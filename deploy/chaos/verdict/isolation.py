@@ -32,7 +32,9 @@ def adapt_workload(workload: Workload, options: ChaosTestOptions) -> Workload:
         )
     if importlib.util.find_spec("rustworkx") is None:
         raise FaultError(f"--isolation needs the library rustworkx: {install_command('cluster')}")
-    return replace(workload, has_read=True, has_drain=False, allows_duplicates=False, may_ignore_keys=False)
+    return replace(
+        workload, has_read=True, has_drain=False, has_delete=False, allows_duplicates=False, may_ignore_keys=False
+    )
 
 
 def check_transactions(result: ChaosTestResult, final: FinalRead | None, options: ChaosTestOptions) -> None:

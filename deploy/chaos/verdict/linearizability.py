@@ -1,20 +1,21 @@
 """Checks that the reads and writes of each key are linearizable.
 
-A key only gains values, so in a linearizable history its reads form a chain in which each contains the one before.
-That chain gives every operation a revision, and no search for an order is needed.
+Apart from the values that get deleted, a key only gains values. So in a linearizable history its reads form a chain
+in which each contains the one before. That chain gives every operation a revision, and no search for an order is
+needed. The deleted values are checked on their own.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from msgspec.structs import replace
 
 from argosy.deploy.chaos.verdict.checker import find_out_of_order
-from argosy.deploy.chaos.verdict.history import ClientOperation, Value
+from argosy.deploy.chaos.verdict.history import ClientOperation, Value, find_deletions
 
 DEFAULT_BUDGET: Final = 20_000_000
 """How many steps the check may take. An operation costs one, and so does each value that a read returned."""
@@ -37,7 +38,7 @@ class Linearizability:
 
 
 def check_linearizability(
-    operations: Iterable[ClientOperation],
+    operations: Sequence[ClientOperation],
     lost: Collection[int] = (),
     budget: int = DEFAULT_BUDGET,
     absent: Collection[int] = (),
@@ -51,13 +52,16 @@ def check_linearizability(
         if operation.done or (operation.kind == "write" and not operation.is_rejected):
             by_key[operation.key].append(operation)
     violations: list[Violation] = []
-    ignored, undone = frozenset(lost), frozenset(absent)
+    deletions = find_deletions(operations)
+    ignored, undone = frozenset(lost).union(deletions), frozenset(absent)
     for history in by_key.values():
         budget -= sum(1 + len(operation.seen) for operation in history)
         if budget < 0:
             break
         violations += _check_key(history, ignored, undone)
-    return Linearizability(sorted(violations, key=lambda each: each.operation.begun), budget >= 0)
+        violations += _check_deleted(history, deletions)
+    distinct = {id(each.operation): each for each in reversed(violations)}.values()
+    return Linearizability(sorted(distinct, key=lambda each: each.operation.begun), budget >= 0)
 
 
 def _check_key(
@@ -94,6 +98,22 @@ def _check_key(
         else:
             reason = f"it lacks {_first(set(earlier.seen) - lost - set(late.seen))}, which {_describe(earlier)} saw"
         yield Violation(originals[id(late)], reason)
+
+
+def _check_deleted(
+    history: Sequence[ClientOperation], deletions: Mapping[int, ClientOperation]
+) -> Iterator[Violation]:
+    """Yield the reads that lack a value before its deletion began, or have it after that was acknowledged."""
+    lives = [(one, deletions[one.value]) for one in history if one.kind == "write" and one.value in deletions]
+    for read in (one for one in history if lives and one.kind == "read"):
+        seen = set(read.seen)
+        for write, deletion in lives:
+            if write.value in seen and 0 < deletion.done < read.begun:
+                yield Violation(read, f"it returned {write.value}, which was deleted at {deletion.ended_s:.2f} s")
+                break
+            if write.value not in seen and write.done < read.begun and read.done < deletion.begun:
+                yield Violation(read, f"it lacks {write.value}, which was acknowledged at {write.ended_s:.2f} s")
+                break
 
 
 def _first(values: Iterable[Value]) -> str:

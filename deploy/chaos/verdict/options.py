@@ -59,6 +59,7 @@ class ChaosTestOptions:
     password_secret: str = ""
     isolation: str = ""
     check_as: str = ""
+    step_until: StepSource = ""
 
     def __post_init__(self) -> None:
         if self.kinds is not None:
@@ -90,6 +91,7 @@ class ChaosTestOptions:
             only=(),
             steps=(),
             trust_steps=False,
+            step_until="",
             operator="",
             overlap=False,
             max_downtime_s=None,
@@ -131,7 +133,7 @@ class ChaosTestOptions:
 
     def _validate_changes(self) -> None:
         kinds = self.fault_kinds
-        if (names.STEP in kinds or self.trust_steps) and not self.steps:
+        if (names.STEP in kinds or self.trust_steps or self.step_until) and not self.steps:
             raise FaultError("name the step to run, as in --step 'helm upgrade db ./chart'")
         if self.operator and names.KILL_OPERATOR not in kinds:
             raise FaultError(f"--operator has no effect without --kinds {names.KILL_OPERATOR} or {names.MAINTENANCE}")
@@ -172,6 +174,7 @@ def build_replay_command(cluster: str, options: ChaosTestOptions) -> str:
             words += [flag, f"{value}".removesuffix(".0") + "s" * name.endswith("_s")]
     reminder = f"  # with the password in ${PASSWORD_ENV_VAR}" if workload != options.workload else ""
     words += [word for step in options.steps for word in ("--step", format_step(step))]
+    words += ["--step-until", format_step(options.step_until)] if options.step_until else []
     return shlex.join(words) + cluster_name_flag(cluster) + reminder
 
 

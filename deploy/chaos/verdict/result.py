@@ -13,8 +13,19 @@ from argosy.deploy.chaos.verdict.transactions.model import FindingKind, Isolatio
 
 EXIT_CODES: Final = {"passed": 0, "failed": 1, "inconclusive": 3}
 AnomalyKind = Literal[
-    "lost", "doubled", "appeared", "unwritten", "misplaced", "stale", "behind", "unrecovered", "stuck", "downtime"
+    "lost",
+    "resurrected",
+    "doubled",
+    "appeared",
+    "unwritten",
+    "misplaced",
+    "stale",
+    "behind",
+    "unrecovered",
+    "stuck",
+    "downtime",
 ]
+Role = Literal["leader", "follower"]
 
 
 class ClusterEvent(msgspec.Struct):
@@ -45,7 +56,7 @@ class FaultRun(msgspec.Struct):
     problem: str = ""
     """Why it did not take effect, or empty if it did."""
     downtime_s: float = 0.0
-    """The length of the outages that ended between its start and the next fault's."""
+    """The length of the outages that ended between its start and the next fault's, for the key with the most."""
     time_to_recover_s: float | None = None
     """How long after healing writes were acknowledged again, or None if they never were."""
     was_checked: bool = False
@@ -62,6 +73,12 @@ class FaultRun(msgspec.Struct):
     """Whether it is a change that never finished."""
     overlaps: int = 0
     """The number of the fault during which it began, or 0."""
+    roles: dict[str, Role] = {}
+    """What the pods that it hit were when it began, where their target has several pods and a known leader."""
+    recovered_s: float = 0.0
+    """When all pods were ready again, or 0 if they never were."""
+    failed_share: float = 0.0
+    """The share of the clients' writes that were not acknowledged, from its start until the target had recovered."""
 
     @property
     def counts(self) -> bool:
@@ -80,6 +97,30 @@ class PodCoverage(msgspec.Struct):
     served_final_read: bool
     is_new: bool = False
     """Whether it appeared during the test, as the replacement of a Deployment's pod does."""
+
+
+class RoleCoverage(msgspec.Struct):
+    """What a test did to the pods of one target while they had one role."""
+
+    role: Role
+    target: str
+    faults: dict[str, list[int]]
+    """For each chosen kind, the numbers of the faults that hit a pod in this role."""
+
+
+class CheckRead(msgspec.Struct, gc=False):
+    """What one pod returned for one key when everything was read back."""
+
+    occasion: str
+    """Such as `after fault 2`."""
+    pod: str
+    key: str
+    """Empty if each write has its own key. It then stands for all."""
+    count: int
+    begun_s: float
+    ended_s: float
+    wrong: dict[AnomalyKind, list[int]]
+    """The values that were missing or should not have been there. A later read may show that the pod only lagged."""
 
 
 class FinalRead(msgspec.Struct):
@@ -114,12 +155,13 @@ class ChaosTestResult(msgspec.Struct):
 
     `verdict` is `passed`, `failed` or `inconclusive`. `anomalies` say why it failed, and `doubts` why it is
     inconclusive. `lost` has the acknowledged writes that were lost, out of all `operations`. `faults` has each
-    fault with its `time_to_recover_s`, and `downtime_s` is the time in which no ready pod acknowledged a write.
+    fault with its `time_to_recover_s`, and `downtime_s` is the time in which the worst key took no write.
     `lost_while_unready` counts the lost writes that a pod acknowledged while it was not ready. `report` is the
     path of the HTML report, `history_file` and `log_file` those of the operations and the containers' logs, and
     `replay` a command that runs the same faults. `shrunk` has the numbers of the fewest faults that were seen to
     cause the anomaly. `coverage` has, for each pod, the faults that hit it and whether it served the final read.
-    `spared` names the pods that none hit, and `warnings` say what else the verdict does not show.
+    `role_coverage` has the faults that hit leaders and followers. `spared` names the pods that none hit, and
+    `warnings` say what else the verdict does not show.
     After a test of `transactions`, `isolation` has the `forbidden` and `allowed` anomalies, each with its `kind` and
     any `cycle`, and `elle_file` is the path of the history for `elle-cli`.
     """
@@ -164,6 +206,10 @@ class ChaosTestResult(msgspec.Struct):
     final_lists: dict[str, dict[str, list[Value]]] = {}
     """The lists of the transactions as each up-to-date pod returned them at the end."""
     elle_file: str = ""
+    role_coverage: list[RoleCoverage] = []
+    check_reads: list[CheckRead] = []
+    worst_key: str = ""
+    """The key whose `outages` these are, or empty if all keys had the same."""
 
     def warn(self, text: str) -> None:
         """Add a warning, unless the result has it already."""
@@ -202,7 +248,7 @@ class ChaosTestResult(msgspec.Struct):
 
     @property
     def lost(self) -> list[ClientOperation]:
-        """The acknowledged writes that the final read lacks, in the order in which they began."""
+        """The acknowledged writes that were found missing, in the order in which they began."""
         return [operation for each in self.anomalies if each.kind == "lost" for operation in each.operations]
 
     @property
@@ -212,12 +258,16 @@ class ChaosTestResult(msgspec.Struct):
 
     @property
     def downtime_s(self) -> float:
-        """The total time in which a client of a Service could have had no write acknowledged."""
+        """The total time in which a client of a Service could have had no write to the worst key acknowledged."""
         return sum(outage.length_s for outage in self.outages)
 
     def count_writes(self) -> Counter[str]:
         """Count the writes that were `acknowledged`, were `rejected` and have an `unknown` outcome."""
         return Counter(operation.outcome for operation in self.operations if operation.kind == "write")
+
+    def count_deletions(self) -> Counter[str]:
+        """Count the deletions by their outcome, as `count_writes` does."""
+        return Counter(operation.outcome for operation in self.operations if operation.kind == "delete")
 
     def __str__(self) -> str:
         from argosy.deploy.chaos.verdict.summary import format_summary

@@ -23,7 +23,7 @@ from argosy.deploy.chaos.verdict import anomalies, report, timeline
 from argosy.deploy.chaos.verdict.application import Application
 from argosy.deploy.chaos.verdict.attempt import Attempt
 from argosy.deploy.chaos.verdict.changes import names, setup
-from argosy.deploy.chaos.verdict.changes.commands import parse_step
+from argosy.deploy.chaos.verdict.changes.commands import parse_condition, parse_step
 from argosy.deploy.chaos.verdict.changes.runner import ChangeRunner
 from argosy.deploy.chaos.verdict.injection.deletion import is_replaceable
 from argosy.deploy.chaos.verdict.injection.faults import Injector
@@ -50,6 +50,7 @@ from argosy.deploy.chaos.verdict.traffic.password import Login, read_login
 from argosy.deploy.chaos.verdict.waiting import POLL_S
 from argosy.deploy.chaos.verdict.workloads.address import remove_password
 from argosy.deploy.chaos.verdict.workloads.catalog import load_workload
+from argosy.deploy.chaos.verdict.workloads.python_file import DaemonExecutor
 from argosy.deploy.rootless import namespaces
 from argosy.deploy.spec.known_secrets import load_secret_values
 from argosy.deploy.spec.layout import Layout
@@ -195,7 +196,7 @@ def _shrink(bed: Testbed, plan: Sequence[Step], result: ChaosTestResult) -> tupl
         if ending:
             return None
         bed.say(f"Shrinking: trying {_list_faults(numbers)}.")
-        attempt = Attempt(bed, again := _new_result(options))
+        attempt = Attempt(bed, again := _new_result(options), is_patient=False)
         # All attempts share their keys, which hold the evidence of the first.
         attempt.run(select_steps(plan, numbers) if numbers else {}, len(numbers), idle_s=idle_s, cleans_up=False)
         if not attempt.is_healthy:
@@ -244,6 +245,7 @@ def _open_testbed(
     login = _read_secret(name, options) if options.password_secret else None
     workload = adapt_workload(load_workload(options.workload, login), options)
     steps = [parse_step(each) for each in options.steps]
+    until = parse_condition(options.step_until) if options.step_until else None
     if options.linearizable and not workload.has_read:
         raise FaultError("--linearizable needs a workload with `read`, which leaves the values in place")
     cluster = inject.load_cluster(layout := Layout(name))
@@ -261,6 +263,7 @@ def _open_testbed(
 
     async def start(stack: contextlib.AsyncExitStack) -> tuple[Application, AddressGuard, tuple[str, ...]]:
         network.enter()
+        asyncio.get_running_loop().set_default_executor(DaemonExecutor())
         stack.callback(network.disconnect)
         client = await stack.enter_async_context(FaultObjects.of_cluster(name).connect())
         application = Application(client, options.namespace, workload.hide_password)
@@ -293,7 +296,7 @@ def _open_testbed(
         def count_run() -> int:
             return loop.run(keys.count_run(application.owners.client, options.seed or 0))
 
-        changes = ChangeRunner(application, cluster.config, chaos, steps, options.trust_steps)
+        changes = ChangeRunner(application, cluster.config, chaos, steps, options.trust_steps, until)
         stack.push_async_callback(changes.stop)
         yield Testbed(options, workload, application, injector, loop, Interrupt(), say, guard, count_run, changes)
     finally:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -15,11 +15,13 @@ from argosy.deploy.chaos.verdict.transactions import findings
 
 NONE: Final = "-"
 MAX_NUMBERS: Final = 6
+OUTCOMES: Final = ("acknowledged", "rejected", "unknown")
 
 
 def measure_traffic(result: ChaosTestResult) -> ProbeReport:
-    """Return the latencies and errors of a test's operations."""
-    samples = [Sample(each.begun_s, each.ended_s - each.begun_s, each.error) for each in result.operations]
+    """Return the latencies and errors of a test's writes and reads."""
+    operations = (each for each in result.operations if each.kind != "delete")
+    samples = [Sample(each.begun_s, each.ended_s - each.begun_s, each.error) for each in operations]
     return summarize(samples, 0.0)
 
 
@@ -35,6 +37,11 @@ def describe_recovery(fault: FaultRun) -> str:
     if not fault.downtime_s:
         return "no downtime"
     return f"down {fault.downtime_s:.1f} s, recovered in {fault.time_to_recover_s:.1f} s"
+
+
+def describe_failures(fault: FaultRun) -> str:
+    """Say how many writes failed during a fault, such as `; 12% of writes failed`, or return an empty string."""
+    return f"; {max(0.01, fault.failed_share):.0%} of writes failed" if fault.failed_share else ""
 
 
 def describe_verdict(result: ChaosTestResult) -> str:
@@ -62,6 +69,8 @@ def tabulate_coverage(result: ChaosTestResult) -> list[list[str]]:
         hits = [_list_numbers(numbers) for numbers in row.faults.values()]
         targets = [", ".join(row.targets) or NONE] * has_targets
         table.append([row.pod + " (new)" * row.is_new, *targets, *hits, "served" if row.served_final_read else NONE])
+    for each in result.role_coverage:
+        table.append([f"as {each.role}", *[each.target] * has_targets, *map(_list_numbers, each.faults.values()), ""])
     return table
 
 
@@ -74,6 +83,10 @@ def _list_numbers(numbers: Sequence[int]) -> str:
     return ",".join([*map(str, numbers[:MAX_NUMBERS]), *["…"] * (len(numbers) > MAX_NUMBERS)]) or NONE
 
 
+def _list_outcomes(counts: Mapping[str, int]) -> str:
+    return ", ".join(f"{counts[outcome]:,} {outcome}" for outcome in OUTCOMES)
+
+
 def _format_coverage(result: ChaosTestResult) -> Iterator[str]:
     if not result.is_without_faults and (table := tabulate_coverage(result)):
         yield "Coverage, with the numbers of the faults that hit each pod:"
@@ -84,13 +97,17 @@ def _format_coverage(result: ChaosTestResult) -> Iterator[str]:
 def _list_lines(result: ChaosTestResult) -> Iterator[str]:
     for fault in result.faults:
         lost = f"; {fault.lost:,} lost, sent from {fault.first_lost_s:.0f} s on" if fault.lost else ""
-        yield f"Fault {fault.number} at {fault.begun_s:.0f} s: {fault.text}; {describe_recovery(fault)}{lost}"
+        outcome = describe_recovery(fault) + describe_failures(fault)
+        yield f"Fault {fault.number} at {fault.begun_s:.0f} s: {fault.text}; {outcome}{lost}"
     counts, traffic = result.count_writes(), measure_traffic(result)
     if counts["acknowledged"]:
-        writes = ", ".join(f"{counts[outcome]:,} {outcome}" for outcome in ("acknowledged", "rejected", "unknown"))
-        yield f"Writes: {writes}; latency p50 {traffic.p50_ms} ms, p99 {traffic.p99_ms} ms"
+        yield f"Writes: {_list_outcomes(counts)}; latency p50 {traffic.p50_ms} ms, p99 {traffic.p99_ms} ms"
+        if deletions := result.count_deletions():
+            yield f"Deletions: {_list_outcomes(deletions)}"
         longest_s = max((outage.length_s for outage in result.outages), default=0.0)
-        yield f"Downtime: {result.downtime_s:.1f} s of {result.elapsed_s:.0f} s, at most {longest_s:.1f} s at a time"
+        total = f"{result.downtime_s:.1f} s of {result.elapsed_s:.0f} s"
+        key = f", for the worst key ({result.worst_key})" * bool(result.worst_key)
+        yield f"Downtime: {total}, at most {longest_s:.1f} s at a time{key}"
     if check := result.isolation:
         yield f"Transactions: {check.committed:,} committed, {check.contended:,} of them contending for a list"
     yield from _format_coverage(result)
@@ -119,7 +136,9 @@ def build_json(result: ChaosTestResult) -> dict[str, Any]:
     files = ("report", "history_file", "log_file", "elle_file")
     return {
         **{name: getattr(result, name) for name in (*plain, "is_interrupted", "replay", "shrunk", *files)},
-        "writes": {each: result.count_writes()[each] for each in ("acknowledged", "rejected", "unknown")},
+        "writes": {each: result.count_writes()[each] for each in OUTCOMES},
+        "deletions": {each: result.count_deletions()[each] for each in OUTCOMES},
+        "worst_key": result.worst_key,
         "lost": len(result.lost),
         "lost_without_fault": result.lost_without_fault,
         "lost_while_unready": result.lost_while_unready,
@@ -127,6 +146,7 @@ def build_json(result: ChaosTestResult) -> dict[str, Any]:
         "schedule": result.schedule,
         "warnings": result.warnings,
         "coverage": msgspec.to_builtins(result.coverage),
+        "role_coverage": msgspec.to_builtins(result.role_coverage),
         "spared": result.spared,
         "isolation": findings.build_json(result.isolation) if result.isolation else None,
         "anomalies": [

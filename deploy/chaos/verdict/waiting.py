@@ -33,13 +33,21 @@ class Waiter:
         self._said_s = RealClock().monotonic()
         self._bed.say(f"{self.now_s() if at_s is None else at_s:4.0f} s  {text}")
 
+    def say_seldom(self, text: str) -> None:
+        """Print a line of progress, unless one was printed a short while ago."""
+        if self._is_time_to_speak():
+            self.say(text)
+
+    def _is_time_to_speak(self) -> bool:
+        return RealClock().monotonic() - self._said_s >= PROGRESS_INTERVAL_S
+
     def wait_for(self, is_done: Callable[[], bool], timeout_s: float, doing: str = "") -> bool:
         """Wait until a condition holds, and show progress. Return False after the timeout or Ctrl-C."""
         deadline_s = self.now_s() + timeout_s
         while not is_done():
             if self.now_s() >= deadline_s or self._bed.stop.wait(min(POLL_S, deadline_s - self.now_s())):
                 return False
-            if RealClock().monotonic() - self._said_s >= PROGRESS_INTERVAL_S:
+            if self._is_time_to_speak():
                 self.say(f"{self._result.acknowledged:,} writes acknowledged{doing and '; '}{doing}")
         return True
 

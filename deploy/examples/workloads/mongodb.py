@@ -5,6 +5,7 @@ Each key is a collection. Options in the URL go to PyMongo, as in `mongodb://?w=
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
 from typing import Any
 
 from pymongo import AsyncMongoClient, errors
@@ -38,8 +39,18 @@ async def connect(server: Server) -> Any:
 
 
 async def write(database: Any, key: str, value: int) -> None:
+    await change(database[key].insert_one({"value": value}))
+
+
+async def delete(database: Any, key: str, value: int) -> None:
+    if not (await change(database[key].delete_many({"value": value}))).deleted_count:
+        raise Rejected("the value was not there")
+
+
+async def change(request: Awaitable[Any]) -> Any:
+    """Return a request's result, or raise Rejected if it provably had no effect."""
     try:
-        await database[key].insert_one({"value": value})
+        return await request
     except errors.ServerSelectionTimeoutError as error:  # Without retries, this means that nothing was sent.
         raise Rejected(error) from None
     except (errors.NotPrimaryError, errors.OperationFailure) as error:

@@ -49,6 +49,17 @@ def write(link: Any, key: str, value: int) -> None:
         cursor.execute(f"INSERT INTO {name_table(link, key)} (v) VALUES (%s)", [value])
 
 
+def delete(link: Any, key: str, value: int) -> None:
+    table = name_table(link, key)
+    with transaction(link) as cursor:
+        # A DELETE by value would lock the whole table, and so hold up the writes.
+        cursor.execute(f"SELECT id FROM {table} WHERE v = %s", [str(value)])
+        rows = [row for (row,) in cursor]
+        count = cursor.execute(f"DELETE FROM {table} WHERE id IN %s", [rows]) if rows else 0
+    if not count:
+        raise Rejected("the value was not there")
+
+
 def read(link: Any, key: str) -> list[str]:
     with link.cursor() as cursor:
         try:

@@ -77,6 +77,7 @@ def test_redis_with_fsync_loses_nothing(redis: Cluster, tmp_path: Path) -> None:
     )
     assert [fault.kind for fault in result.faults] == ["partition", "power-cut", "delete", "kill", "pause"]
     assert result.downtime_s > 0 and result.read_from == ["safe-0"]
+    assert result.count_deletions()["acknowledged"]
     assert redis.exec("safe-0", "redis-cli", "dbsize").strip() == "0"
     assert not redis.chaos.active() and not redis.kubectl("get", "podfaults", "-o", "name")
 

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import json
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from argosy.deploy.chaos.verdict.changes.user_step import OPERATOR_SETTLE_S
 from argosy.deploy.chaos.verdict.result import ChaosTestResult
+from argosy.objects import meta
 from argosy.testing import Cluster
 from tests.e2e import namespaces
 from tests.root import ROOT
-from tests.small_servers.base import PORT, Server
+from tests.small_servers.base import PORT, Server, Store
 from tests.small_servers.catalog import SERVERS
 from tests.small_servers.expectations import check_verdict, choose_options, list_targets
 from tests.soak import choose_seeds
@@ -21,6 +25,18 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(1200)]
 SOURCES = ROOT / "tests/small_servers"
 IMAGE = "python:3"
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}}
+SCHEMA = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+STORES = {
+    "apiVersion": "apiextensions.k8s.io/v1",
+    "kind": "CustomResourceDefinition",
+    "metadata": {"name": "stores.example.test"},
+    "spec": {
+        "group": "example.test",
+        "scope": "Namespaced",
+        "names": {"plural": "stores", "kind": "Store"},
+        "versions": [{"name": "v1", "served": True, "storage": True, "schema": SCHEMA}],
+    },
+}
 
 
 @pytest.fixture(scope="module")
@@ -73,7 +89,8 @@ def test_the_verdict_is_right(lab: Cluster, name: str, tmp_path: Path) -> None:
     server, namespace, (first_seed,) = SERVERS[name], name.lower(), choose_seeds(1, otherwise=1)
 
     def run_test(seed: int) -> ChaosTestResult:
-        files = {"workload": SOURCES / "workload.py", "report": tmp_path / f"{seed}.html"}
+        workload = "deleting_workload.py" if server.can_delete else "workload.py"
+        files = {"workload": SOURCES / workload, "report": tmp_path / f"{seed}.html"}
         options = choose_options(server, seed)
         return lab.chaos.test(*list_targets(server), namespace=namespace, check=False, **files, **options)
 
@@ -83,4 +100,48 @@ def test_the_verdict_is_right(lab: Cluster, name: str, tmp_path: Path) -> None:
             lab.apply(obj)
         check_verdict(server, first_seed, run_test)
     finally:
+        namespaces.delete(lab, namespace)
+
+
+def test_a_loss_late_in_an_operators_upgrade_is_found(lab: Cluster, tmp_path: Path) -> None:
+    """The test plays an operator that restarts the server, watches it, and then cuts over to an empty one."""
+    namespace = "operated"
+
+    def kubectl(*words: str) -> None:
+        lab.kubectl("-n", namespace, *words)
+
+    def set_ready(status: str) -> None:
+        change = {"status": {"conditions": [{"type": "Ready", "status": status}]}}
+        kubectl("patch", "store/front", "--type=merge", "-p", json.dumps(change))
+
+    def cut_over() -> None:
+        kubectl("exec", "front-0", "--", "python3", "-c", "import os; os.remove('/data/log')")
+        kubectl("delete", "pod/front-0")
+        set_ready("True")
+
+    def upgrade() -> None:
+        set_ready("False")
+        kubectl("delete", "pod/front-0")
+        watching.start()
+
+    watching = threading.Timer(2 * OPERATOR_SETTLE_S, cut_over)
+    namespaces.create(lab, namespace)
+    try:
+        lab.apply(STORES)
+        lab.wait("crd/stores.example.test", "condition=Established")
+        lab.apply(
+            {"apiVersion": "example.test/v1", "kind": "Store", "metadata": {"name": "front", "namespace": namespace}}
+        )
+        set_ready("True")
+        owners = [meta.owner_reference(lab.get("store/front", "-n", namespace))]
+        for obj in build_objects(Store, namespace):
+            obj["metadata"]["ownerReferences"] = owners
+            lab.apply(obj)
+        options = choose_options(Store, 1) | {"kinds": "none", "steps": [upgrade], "report": tmp_path / "1.html"}
+        result = lab.chaos.test(
+            "store/front", workload=SOURCES / "workload.py", namespace=namespace, check=False, **options
+        )
+        assert [each.kind for each in result.anomalies] == ["lost"], str(result)
+    finally:
+        watching.cancel()
         namespaces.delete(lab, namespace)

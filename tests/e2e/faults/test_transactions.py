@@ -61,7 +61,8 @@ def test_mariadb_loses_updates_at_repeatable_read(own: Cluster, tmp_path: Path) 
     result = own.chaos.test("sts/mariadb", isolation="repeatable-read", kinds="none", rate=100, check=False, **shared)
     assert {"lost-update", "G-single"} <= {each.kind for each in result.anomalies} and not result.lost
     own.chaos.test("sts/mariadb", isolation="serializable", kinds="none", rate=100, **shared)
-    assert own.chaos.test("sts/mariadb", kinds="kill", **shared).read_from == ["mariadb-0"]
+    result = own.chaos.test("sts/mariadb", kinds="kill", **shared)
+    assert result.read_from == ["mariadb-0"] and result.count_deletions()["acknowledged"]
 
 
 def test_rabbitmq_keeps_confirmed_messages(own: Cluster, tmp_path: Path) -> None:

@@ -38,13 +38,28 @@ class UserStep:
     """Takes the environment for commands, and returns why it failed, or an empty string."""
 
 
-def parse_step(source: StepSource) -> UserStep:
+def parse_condition(source: StepSource) -> UserStep:
+    """Check `--step-until`, where a function also fails if it returns a false value other than None.
+
+    Raises FaultError.
+    """
+    if not callable(source):
+        return parse_step(source, "--step-until")
+
+    async def check() -> None:
+        if (found := await call_function(source)) is not None and not found:
+            raise ValueError(f"the condition returned {found!r}")
+
+    return parse_step(check)
+
+
+def parse_step(source: StepSource, flag: str = "--step") -> UserStep:
     """Check a step before the test starts. Raises FaultError."""
     if callable(source):
         return UserStep(f"{getattr(source, '__name__', 'a function')}()", lambda _: _run_function(source))
-    words = _split_command(source)
+    words = _split_command(source, flag)
     if shutil.which(words[0]) is None:
-        raise FaultError(f"--step {words[0]}: there is no such program, or it is not executable")
+        raise FaultError(f"{flag} {words[0]}: there is no such program, or it is not executable")
     # Later arguments, such as those of `--set`, may be secret.
     shown = next((index for index, word in enumerate(words) if index and set(word) & set("=@ ")), len(words))
     text = sanitize_line(shlex.join(words[:shown]), 80) + " …" * (shown < len(words))
@@ -58,18 +73,17 @@ def format_step(source: StepSource) -> str:
     return shlex.join(_SECRET.sub(r"\1SECRET", word) for word in _split_command(source))
 
 
-def _split_command(source: str | Sequence[str | os.PathLike[str]]) -> list[str]:
+def _split_command(source: str | Sequence[str | os.PathLike[str]], flag: str = "--step") -> list[str]:
     """Return a command's words. Raises FaultError if it is empty or needs a shell."""
     try:
         words = shlex.split(source) if isinstance(source, str) else [os.fspath(word) for word in source]
     except (ValueError, TypeError) as error:
-        raise FaultError(f"--step: expected a command or a function: {describe_error(error)}") from None
+        raise FaultError(f"{flag}: expected a command or a function: {describe_error(error)}") from None
     if not words:
-        raise FaultError("--step: the command is empty")
+        raise FaultError(f"{flag}: the command is empty")
     if isinstance(source, str) and (found := [word for word in words if word in _SHELL_OPERATORS]):
-        raise FaultError(
-            f"--step: it runs without a shell, so {found[0]} has no effect; repeat --step, or use a script"
-        )
+        advice = "repeat --step, or use a script" if flag == "--step" else "use a script"
+        raise FaultError(f"{flag}: it runs without a shell, so {found[0]} has no effect; {advice}")
     return words
 
 

@@ -25,6 +25,9 @@ class Writes(Protocol):
     def hold(self) -> AbstractAsyncContextManager[object]:
         """Wait for the writes in flight, and start no others until the block ends."""
 
+    async def judge(self) -> None:
+        """Read everything back, and count what stays wrong against the target."""
+
 
 def list_replicas(change: Change, pod: JsonObject) -> list[JsonObject]:
     """Return the other pods that may have their own copy of a pod's data.

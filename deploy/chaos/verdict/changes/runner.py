@@ -22,7 +22,7 @@ from argosy.deploy.chaos.verdict.changes.rolling_restart import restart_pods
 from argosy.deploy.chaos.verdict.changes.scale import scale_down_and_up
 from argosy.deploy.chaos.verdict.changes.user_step import StepFailed, run_step
 from argosy.deploy.chaos.verdict.changes.volume_loss import lose_volume
-from argosy.deploy.chaos.verdict.workloads.python_file import call_function
+from argosy.deploy.chaos.verdict.workloads.python_file import DaemonExecutor, call_function
 from argosy.deploy.spec.admin_kubeconfig import api_url, build_admin_kubeconfig
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -56,13 +56,14 @@ class ChangeRunner:
     chaos: Chaos
     steps: Sequence[commands.UserStep] = ()
     trusts_steps: bool = False
+    until: commands.UserStep | None = None
     operator: operators.Operator | None = field(default=None, init=False)
     _version: str = field(default="", init=False)
 
     def __post_init__(self) -> None:
         # A thread inherits its network from the one that starts it, so this must not be called in the clients' loop.
         self._thread = LoopThread()
-        self._outside = self._thread.run(_find_loop())
+        self._outside = self._thread.run(_prepare_loop())
         """An event loop in this machine's own network, where the user's steps find what they would in a terminal."""
         self._followed: list[Application] = []
 
@@ -116,7 +117,8 @@ class ChangeRunner:
                 await lose_volume(change, writes)
             case names.STEP:
                 call = functools.partial(self._run_outside, self.steps[step].run)
-                await run_step(change, self.steps[step].text, call, is_trusted=self.trusts_steps)
+                until = functools.partial(self._run_outside, self.until.run) if self.until else None
+                await run_step(change, self.steps[step].text, call, is_trusted=self.trusts_steps, until=until)
             case names.UPGRADE:
                 await kubernetes_upgrade.upgrade_cluster(change, self._version, len(self.config.nodes), self._command)
             case _:
@@ -174,5 +176,6 @@ class ChangeRunner:
             return await run_on(self._outside, lambda: run({**kept, "KUBECONFIG": path, "ARGOSY_CLUSTER": name}))
 
 
-async def _find_loop() -> asyncio.AbstractEventLoop:
-    return asyncio.get_running_loop()
+async def _prepare_loop() -> asyncio.AbstractEventLoop:
+    (loop := asyncio.get_running_loop()).set_default_executor(DaemonExecutor())
+    return loop

@@ -10,7 +10,10 @@ from argosy.objects.types import JsonObject
 
 
 async def scale_down_and_up(change: Change, writes: Writes) -> None:
-    """Remove one replica, and add it again. Raises NoEffect, Stuck, Interrupted or ApiError."""
+    """Remove one replica, judge the data, and add the replica again.
+
+    Raises NoEffect, Stuck, Interrupted or ApiError.
+    """
     owner, replicas = await _find_scalable(change)
     change.text = f"scaled {owner.text} from {replicas} to {replicas - 1} and back"
     pods = _list_pods(change, owner)
@@ -29,6 +32,8 @@ async def scale_down_and_up(change: Change, writes: Writes) -> None:
     try:
         await scale(replicas - 1)
         await _wait_for_removal(change, owner, pods, replicas - 1)
+        await writes.judge()
+        await change.sleep(0)  # The read ends early after Ctrl-C, and the change must not count then.
     finally:
         command = f"kubectl scale {owner.text} --replicas {replicas} -n {change.owners.namespace}"
         await change.restore(lambda: scale(replicas), command)

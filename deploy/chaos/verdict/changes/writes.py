@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 
+from argosy.deploy.chaos.verdict.history import find_deletions
 from argosy.deploy.chaos.verdict.traffic.clients import Clients
 from argosy.deploy.chaos.verdict.workloads.base import Server
 from argosy.objects import meta
@@ -17,6 +19,11 @@ class ClientWrites:
 
     clients: Clients
     timeout_s: float
+    check: Callable[[], Awaitable[None]]
+
+    async def judge(self) -> None:
+        """Read everything back, and count what stays wrong against the target."""
+        await self.check()
 
     def hold(self) -> AbstractAsyncContextManager[object]:
         """Wait for the writes in flight, and start no others until the block ends."""
@@ -36,7 +43,9 @@ class ClientWrites:
         if clients.served_by[name] != name:  # A Sentinel names the master, whichever pod it runs in.
             return f"the workload reads from {clients.served_by[name]} instead of {name}"
         present = {(key, value) for key, values in found.items() for value in values}
-        missing = sum((each.key, each.value) not in present for each in writes)
+        deletions = find_deletions(clients.operations)
+        missing = sum((each.key, each.value) not in present for each in writes if each.value not in deletions)
+        missing += sum((each.key, each.value) in present for each in deletions.values() if each.done)
         return f"{name} lacks {missing:,} of {len(writes):,}" if missing else ""
 
     def _find_server(self, name: str) -> Server:

@@ -13,6 +13,7 @@ from argosy.deploy.chaos.verdict.changes.runner import Outcome
 from argosy.deploy.chaos.verdict.changes.writes import ClientWrites
 from argosy.deploy.chaos.verdict.injection.faults import ActiveFault
 from argosy.deploy.chaos.verdict.injection.victims import Victims
+from argosy.deploy.chaos.verdict.judging.checks import Checks
 from argosy.deploy.chaos.verdict.result import Anomaly, ChaosTestResult, FaultRun
 from argosy.deploy.chaos.verdict.testbed import Testbed
 from argosy.deploy.chaos.verdict.traffic.clients import Clients
@@ -70,7 +71,7 @@ class RunningChange:
         self.is_ended, self.is_healed = False, True
         self._is_abandoned = False
 
-    def start(self, victims: Victims, clients: Clients, is_excused: Callable[[], bool]) -> None:
+    def start(self, victims: Victims, clients: Clients, checks: Checks, is_excused: Callable[[], bool]) -> None:
         """Begin the change. `is_excused` says whether another fault is in effect."""
         bed, settings, options = self._bed, self.step.fault.settings, self._bed.options
         runner = bed.require_changes()
@@ -79,8 +80,10 @@ class RunningChange:
             target, timeout_s = bed.application.targets[settings.get("target", 0)], options.recovery_timeout_s
             change = Change(bed.application, target, victims.pods[0], timeout_s, self.step.for_s, runner.config.name)
             change.is_stopped, change.is_excused = lambda: self._is_abandoned or bed.stop.is_set(), is_excused
-            writes, index = ClientWrites(clients, timeout_s), settings.get("step", 0)
-            work = runner.run(self.fault.kind, change, writes, step=index, kills="kills" in settings)
+            writes = ClientWrites(clients, timeout_s, lambda: checks.check_scaled_down(self.fault, change.is_stopped))
+            work = runner.run(
+                self.fault.kind, change, writes, step=settings.get("step", 0), kills="kills" in settings
+            )
             return change, background.spawn(work, "change")
 
         self._change, self._task = bed.ask(spawn)

@@ -12,7 +12,7 @@ from argosy.deploy.chaos.verdict.application import Application
 from argosy.deploy.chaos.verdict.injection.deletion import is_replaceable
 from argosy.deploy.chaos.verdict.injection.kinds import NEXT_POD
 from argosy.deploy.chaos.verdict.owners import Owners
-from argosy.deploy.chaos.verdict.result import FaultRun
+from argosy.deploy.chaos.verdict.result import FaultRun, Role
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
@@ -25,13 +25,25 @@ class Leaders:
     """The pods that `--leader` or the workload names."""
     writers: Collection[str] = ()
     """The pods that have just acknowledged writes."""
+    former: Collection[str] = ()
+    """The pods that led when a fault that is still in effect began."""
 
     def among(self, pods: Sequence[JsonObject], owners: Owners) -> list[JsonObject]:
         """Return the leaders among one target's pods, or nothing if they are unknown."""
         if named := _called(pods, self.named):
             return named
         writers = _called(pods, self.writers) if pods[1:] else list(pods)
-        return writers if len(writers) == 1 and all(_may_lead(writers[0], pod, owners) for pod in pods) else []
+        if len(writers) == 1 and all(_may_lead(writers[0], pod, owners) for pod in pods):
+            return writers
+        return _called(pods, self.former)
+
+    def list_roles(self, application: Application, targets: int) -> dict[str, Role]:
+        """Return the role of each pod whose target has several pods and a known leader."""
+        roles: dict[str, Role] = {}
+        for pods in map(application.pods_of, range(targets)):
+            if pods[1:] and (leading := set(map(meta.name, self.among(pods, application.owners)))):
+                roles |= {name: "leader" if name in leading else "follower" for name in map(meta.name, pods)}
+        return roles
 
 
 @dataclass(frozen=True)
@@ -64,32 +76,46 @@ class Victims:
 
 
 def choose_victims(
-    step: Step, application: Application, leaders: Leaders, earlier: Iterable[FaultRun], busy: Collection[str] = ()
+    step: Step,
+    application: Application,
+    leaders: Leaders,
+    earlier: Iterable[FaultRun],
+    busy: Collection[str] = (),
+    *,
+    spares_busy: bool = False,
 ) -> Victims:
     """Choose the pods for a step, given the faults that have run. Raises FaultError.
 
-    `busy` are the pods that another fault is hitting. They are chosen only if there are no others.
+    `busy` are the pods that another fault is hitting. They are chosen if the step names them, as the leader or among
+    all pods. Otherwise, or with `spares_busy`, they are chosen only if there are no others.
     """
     kind, (whom,), settings = step.fault.kind, step.fault.targets, step.fault.settings
     everyone, index = application.pods(), settings.get("target")
     members = everyone if index is None else application.pods_of(index)
     pods = [pod for pod in members if meta.spec(pod).get("nodeName")]
+    known = [meta.name(pod) for pod in leaders.among(members, application.owners)]
+    if is_widened := whom == WRITER and not known and kind == "kill" and settings.get("round") == 0:
+        whom = ALL_PODS
     if kind != "power-cut":
+        named = () if spares_busy else busy if whom == ALL_PODS else known if whom == WRITER else ()
         ready = [pod for pod in pods if application.is_ready(pod)]
-        pods = [pod for pod in ready if meta.name(pod) not in busy] or ready or _called(pods, busy)
+        # The other fault may be why a pod is not ready, so that does not spare it.
+        free = [pod for pod in pods if (meta.name(pod) in named if meta.name(pod) in busy else pod in ready)]
+        pods = free or ready or _called(pods, busy)
     if kind == "delete":
         pods = [pod for pod in pods if is_replaceable(pod, application, index or 0)]
     if not pods:
         raise FaultError("no pod of the target is running")
-    known = [meta.name(pod) for pod in leaders.among(members, application.owners)]
-    if is_widened := whom == WRITER and not known and kind == "kill" and settings.get("round") == 0:
-        whom = ALL_PODS
     if whom == WRITER:
         pods = _called(pods, known) or _called(pods, leaders.writers) or pods
     if whom == NEXT_POD:
         # A fault on all pods at once does not show what happens when one fails alone.
-        hits = Counter(each.pods[0] for each in earlier if each.counts and each.kind == kind and len(each.pods) == 1)
+        alone = [each for each in earlier if each.counts and each.kind == kind and len(each.pods) == 1]
+        hits = Counter(each.pods[0] for each in alone)
         followers = [pod for pod in pods if meta.name(pod) not in known] or pods
+        # If each fault moves the leadership on, going through the pods by name would only ever hit leaders.
+        if not any(each.roles.get(meta.name(pod)) == "follower" for each in alone for pod in members):
+            pods = followers
         turn = settings["pick"] % len(followers)
         pods = [min([*followers[turn:], *followers[:turn], *pods], key=lambda pod: hits[meta.name(pod)])]
     elif whom != ALL_PODS:
@@ -102,9 +128,10 @@ def choose_victims(
     is_alone = len({*map(meta.name, everyone), *(server.pod for server in application.servers())}) == 1
     is_guess = whom == WRITER and not known
     miss = ""
-    if whom == WRITER and known and not _called(pods, known) and not set(known) & set(busy):
+    if whom == WRITER and known and not _called(pods, known):
         is_ready = application.is_ready(_called(members, known)[0])
-        miss = f"{known[0]}, which {'no matching pod would replace' if is_ready else 'is not ready'}"
+        reason = "no matching pod would replace" if is_ready else "is not ready"
+        miss = f"{known[0]}, which {'could not take a second fault' if spares_busy and known[0] in busy else reason}"
     return Victims(
         pods,
         application.pods_on(nodes),

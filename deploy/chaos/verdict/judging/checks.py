@@ -1,15 +1,21 @@
-"""Reads the application's data back before, between and after the faults, and adds what it finds to the result."""
+"""Reads the application's data back before, between and after the faults, and adds what it finds to the result.
+
+Each state is judged as the last one is, and gets as long to recover. Otherwise the next fault could repair what the
+last one broke, and a test with more faults would pass where one with fewer fails.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from argosy.deploy.chaos.fault import join_names
 from argosy.deploy.chaos.verdict import anomalies
+from argosy.deploy.chaos.verdict.history import NS_PER_S
 from argosy.deploy.chaos.verdict.isolation import check_transactions
 from argosy.deploy.chaos.verdict.judging.draining import drain_keys
 from argosy.deploy.chaos.verdict.judging.final_read import CATCH_UP_S, FinalReader
+from argosy.deploy.chaos.verdict.judging.ledger import Ledger
 from argosy.deploy.chaos.verdict.judging.preflight import START_TIMEOUT_S
 from argosy.deploy.chaos.verdict.judging.replicas import Replicas
 from argosy.deploy.chaos.verdict.result import Anomaly, ChaosTestResult, FaultRun, FinalRead
@@ -18,30 +24,28 @@ from argosy.deploy.chaos.verdict.traffic.clients import Clients
 from argosy.deploy.chaos.verdict.waiting import Waiter
 from argosy.objects import meta
 
-_CERTAIN: Final = ("misplaced", "unwritten")
-"""The anomalies that any read proves, although the clients still run and a later restart may repair the data."""
+_AT_FIRST: Final = "before the faults"
+_AT_LAST: Final = "in the final read"
 
 
 class Checks:
-    """The checks of one attempt, in the thread that injects its faults."""
+    """The checks of one attempt. All but `check_scaled_down` are called in the thread that injects its faults."""
 
-    def __init__(self, bed: Testbed, clients: Clients, waiter: Waiter, result: ChaosTestResult) -> None:
-        self._bed, self._options, self._clients, self._waiter, self._result = (
-            bed,
-            bed.options,
-            clients,
-            waiter,
-            result,
-        )
+    def __init__(
+        self, bed: Testbed, clients: Clients, waiter: Waiter, result: ChaosTestResult, *, is_patient: bool = True
+    ) -> None:
+        """Without `is_patient`, a difference counts as soon as nothing suggests that it will go away."""
+        self._bed, self._options, self._clients = bed, bed.options, clients
+        self._waiter, self._result, self._is_patient = waiter, result, is_patient
         self.catch_up_s = min(CATCH_UP_S, max(2.0, bed.options.duration_s / 10))
         self._replicas = Replicas(clients, bed.application, waiter.now_s)
-        self._earlier: dict[str, Anomaly] = {}
-        """By kind, what the reads between the faults found."""
-        self._kept_after: dict[int, int] = {}
-        self._missing_after: dict[int, int] = {}
-        self._missing_at_first: set[int] = set()
-        self._was_checked_first = self._is_broken = False
+        self._ledger = Ledger(
+            result, allows_duplicates=clients.allows_duplicates, has_key_per_write=clients.has_key_per_write
+        )
+        self._is_broken = False
         self._behind: Anomaly | None = None
+        self.problem = ""
+        """Why the target did not recover, if a read between the faults has shown that."""
         self.is_healed = True
         """Whether every fault could be undone. If not, the target is not to blame for staying down."""
         self.is_healthy = False
@@ -51,44 +55,72 @@ class Checks:
         """Read everything back while the clients run. Return False if writes are lost even without a fault."""
         if not self._bed.workload.has_read:
             return True
-        reader = self._make_reader(min(START_TIMEOUT_S, self._options.recovery_timeout_s), settle_s=CATCH_UP_S)
+        reader = self._make_reader(_AT_FIRST, self._options.recovery_timeout_s, settle_s=CATCH_UP_S)
         found = self._bed.loop.run(reader.read(writes_every_key=False))
         self._bed.loop.run(self._replicas.note_following())
         if self._replicas.excused:
             pods = join_names(sorted(self._replicas.excused))
             self._result.warn(f"{pods} returned no data even before the faults, so replication to it was not tested")
-        if found is None:
-            return True
-        self._was_checked_first, self._missing_at_first = True, self._note_read(found)
-        return not self._missing_at_first or reader.is_lagging
+        if found is not None and not self._bed.stop.is_set():
+            self._bed.ask(lambda: self._ledger.keep(found, _AT_FIRST))
+            self._bed.ask(lambda: self._ledger.note_survivors(found, 0))
+        return "lost" not in self._ledger.kept
 
-    def check_after(self, fault: FaultRun, *, are_pods_ready: bool) -> bool:
-        """Check what survived a fault, to blame the right one. Return False if a replica does not catch up."""
+    def check_after(self, fault: FaultRun) -> bool:
+        """Judge what survived a fault, once the pods are ready. Return False if no further fault should run."""
         if not self._bed.workload.has_read:
             return True
         # The next fault could repair a broken replica, or take the only copy from under one that is just slow.
-        if are_pods_ready and not self._wait_for_replicas():
+        if self.problem or not self._wait_for_replicas():
             return False
-        reader = FinalReader(self._clients, self._waiter.now_s, self.catch_up_s, self.catch_up_s / 2)
-        if (found := self._bed.loop.run(reader.read_meanwhile())) is not None:
-            lost, fault.was_checked = self._note_read(found), True
-            kept = [each.value for each in list(self._clients.operations) if 0 < each.done < found.since]
-            self._kept_after.update((value, fault.number) for value in kept if value not in lost)
-            self._missing_after = {value: self._missing_after.get(value, fault.number) for value in lost}
+        occasion, limit_s = f"after fault {fault.number}", self._options.recovery_timeout_s
+        # Once the test has failed, a read only tells which fault to blame, and that is not worth a long wait.
+        is_judged = not self._ledger.has_failed
+        reader = self._make_reader(occasion, limit_s if is_judged else min(limit_s, START_TIMEOUT_S))
+        reader.expected = self._bed.ask(self._replicas.list_expected)
+        found = self._bed.loop.run(reader.read())
+        if self._bed.stop.is_set() or (found is None and not is_judged):
+            return True
+        if found is None:
+            if reader.is_split or reader.has_unwritable_keys:
+                self.problem = reader.problem
+            else:
+                self._result.doubts.append(f"nothing could be read back {occasion}: {reader.problem}")
+            return False
+        if is_judged:
+            self._bed.ask(lambda: self._ledger.keep(found, occasion))
+            self._doubt_late_pods(found, reader, f"the read {occasion}")
+        self._bed.ask(lambda: self._ledger.note_survivors(found, fault.number))
+        fault.was_checked = True
         return True
+
+    async def check_scaled_down(self, fault: FaultRun, gives_up: Callable[[], bool]) -> None:
+        """Judge the data while a replica is gone, because a real scale-down is not undone."""
+        if self._ledger.has_failed:
+            return
+        occasion = f"while fault {fault.number} had the target scaled down"
+        reader = self._make_reader(occasion, self._options.recovery_timeout_s)
+        reader.gives_up = gives_up
+        found = await reader.read()
+        if found is None and not reader.has_written and not gives_up():
+            # The rest may be too few for a quorum. They returned all earlier writes before the change began.
+            found = await reader.read_what_is_left(since=int(fault.begun_s * NS_PER_S))
+            self._result.warn(f"no write was acknowledged {occasion}")
+        if gives_up():
+            return
+        if found is not None:
+            self._ledger.keep(found, occasion)
+            self._ledger.note_survivors(found, fault.number, is_over=False)
+        elif reader.has_written:
+            self.problem = f"while it was scaled down, {reader.problem}"
+        else:
+            self._result.doubts.append(f"nothing could be read back {occasion} ({self._clients.last_error})")
 
     def judge(self, problem: str) -> None:
         """Make the final read, and add the anomalies and doubts. `problem` says why the target did not recover."""
         result = self._result
         final, unreadable = self._read_finally(is_recovered=not problem)
-        found = [] if final is None else anomalies.check_writes(result.operations, final)
-        kinds = {each.kind for each in found} | ({"lost"} if final else set())
-        found += [each for kind, each in self._earlier.items() if kind not in kinds]
-        for anomaly in found:
-            if anomaly.kind == "doubled" and self._bed.workload.allows_duplicates:
-                result.notes.append(f"the workload allows duplicates: {anomaly.text}")
-            else:
-                result.anomalies.append(anomaly)
+        self._ledger.close(final, _AT_LAST)
         result.anomalies += [self._behind] if self._behind else []
         if final is not None:
             self._note_readers(final)
@@ -96,12 +128,17 @@ class Checks:
             anomalies.check_reads(result, self._options.check_budget, final)
         if self._options.isolation:
             check_transactions(result, final, self._options)
-        self._blame_faults()
         if result.lost_while_unready and not self._bed.application.is_behind_service:
             result.notes.append(
                 "the clients connect to pods even if they are not ready, whereas a Service only leaves their open "
                 "connections alone; to test what the clients of a Service lose, name it with --service"
             )
+        if self._clients.no_deletion_reason:
+            result.notes.append(f"deletions were not tested, because {self._clients.no_deletion_reason}")
+        elif (deletions := [each for each in result.operations if each.kind == "delete"]) and not any(
+            each.done for each in deletions
+        ):
+            result.warn(f"no deletion was acknowledged, so none was tested ({deletions[0].error})")
         result.doubts += _list_ineffective(result.faults)
         self.is_healthy = not problem and not unreadable and not self._behind
         if problem or unreadable:
@@ -118,19 +155,28 @@ class Checks:
         if unread := [pod for pod in pods if pod not in (*result.read_from, *final.left_out)]:
             result.warn(f"the final read did not use {join_names(unread)}, so a copy of the data there may differ")
 
-    def _make_reader(self, timeout_s: float, settle_s: float = 0.0) -> FinalReader:
+    def _make_reader(self, occasion: str, timeout_s: float, settle_s: float = 0.0) -> FinalReader:
         # Nothing shows that the shard of a key with one write is up to date, so such a write gets the longest wait.
         settle_s = CATCH_UP_S if self._clients.has_key_per_write else settle_s or self.catch_up_s
-        now_s, stop = self._waiter.now_s, self._bed.stop
-        return FinalReader(self._clients, now_s, timeout_s, self.catch_up_s, settle_s, gives_up=stop.is_set)
+        now_s, record = self._waiter.now_s, self._ledger.start_recording(occasion)
+        reader = FinalReader(self._clients, now_s, timeout_s, self.catch_up_s, settle_s, known=self._ledger.kept)
+        reader.gives_up, reader.are_clients_running = self._bed.stop.is_set, occasion != _AT_LAST
+        reader.is_patient = self._is_patient and not self._ledger.has_failed
+        start_s = now_s()
 
-    def _note_read(self, found: FinalRead) -> set[int]:
-        """Keep a read's anomalies, in case a later fault prevents reads or repairs them. Return the lost values."""
-        self._earlier.pop("lost", None)
-        for anomaly in anomalies.check_writes(list(self._clients.operations), found):
-            if anomaly.kind in ("lost", *_CERTAIN):
-                self._earlier.setdefault(anomaly.kind, anomaly)
-        return {each.value for each in self._earlier["lost"].operations} if "lost" in self._earlier else set()
+        def note_read(read: FinalRead, differences: anomalies.Differences, begun_s: float) -> None:
+            record(read, differences, begun_s, now_s())
+            reader.is_patient &= not self._ledger.has_failed
+            if differences and reader.is_patient and now_s() >= start_s + self.catch_up_s:
+                what = ", ".join(f"{len(values):,} {kind}" for kind, values in differences.items())
+                self._waiter.say_seldom(f"{what} {occasion}; waiting up to {timeout_s:g} s for a repair")
+
+        reader.on_read = note_read
+        return reader
+
+    def _doubt_late_pods(self, read: FinalRead, reader: FinalReader, what: str) -> None:
+        if late := [pod for pod in read.left_out if pod in reader.expected]:
+            self._result.doubts.append(f"{join_names(late)} had replicated before, but missed {what}")
 
     def _wait_for_replicas(self) -> bool:
         """Wait until the replicas show new writes. Return False, and keep the anomaly, if one does not in time."""
@@ -168,33 +214,16 @@ class Checks:
         awaits_replicas = is_patient and bed.workload.has_read and not self._behind and self._wait_for_replicas()
         if bed.workload.has_drain:
             return bed.loop.run(drain_keys(self._clients, self._waiter.now_s, timeout_s, gives_up))
-        reader = self._make_reader(timeout_s)
+        reader = self._make_reader(_AT_LAST, timeout_s)
+        reader.is_patient &= is_patient
         reader.gives_up, reader.expected = gives_up, bed.ask(self._replicas.list_expected) if awaits_replicas else ()
         if (final := bed.loop.run(reader.read())) is not None:
-            if late := [pod for pod in final.left_out if pod in reader.expected]:
-                self._result.doubts.append(f"{join_names(late)} had replicated before, but missed the final read")
+            self._doubt_late_pods(final, reader, "the final read")
             return final, ""
         self._is_broken = (reader.is_split or reader.has_unwritable_keys) and not bed.stop.is_set()
         if bed.stop.is_set() or (is_recovered and not self._is_broken):
             return None, reader.problem
         return bed.loop.run(reader.read_what_is_left()), reader.problem
-
-    def _blame_faults(self) -> None:
-        """Count each lost write under its likely cause, which is no fault if it was missing before the first."""
-        result, has_faults = self._result, any(not fault.problem for fault in self._result.faults)
-        lost = [each for each in result.lost if has_faults and each.value not in self._missing_at_first]
-        result.lost_without_fault = len(result.lost) - len(lost)
-        for anomaly in result.anomalies:
-            if anomaly.kind == "lost" and result.lost_without_fault:
-                share = f", {result.lost_without_fault:,} of them" if lost else ""
-                anomaly.text = anomaly.text.replace("; the first is", f"{share} without any fault; the first is", 1)
-        causes = anomalies.find_causes(result.faults, lost, self._kept_after, self._missing_after)
-        for fault in result.faults:
-            if blamed := causes.get(fault.number):
-                fault.lost, fault.first_lost_s = len(blamed), blamed[0].begun_s
-        if lost and not self._was_checked_first:
-            result.notes.append("nothing could be read back before the first fault, so the losses may need no fault")
-        result.notes += anomalies.list_uncertain_causes(result.faults)
 
     def _report_unhealthy(self, problem: str, unreadable: str) -> None:
         result = self._result

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from typing import get_args
 
 from argosy.deploy.chaos.fault import join_names
 from argosy.deploy.chaos.schedule import ANY_POD
 from argosy.deploy.chaos.verdict.injection.kinds import KINDS
 from argosy.deploy.chaos.verdict.injection.plan import Pair
-from argosy.deploy.chaos.verdict.result import ChaosTestResult, PodCoverage
+from argosy.deploy.chaos.verdict.result import ChaosTestResult, PodCoverage, Role, RoleCoverage
 
 
 class Membership:
@@ -38,6 +39,25 @@ def tabulate(
         rows.append(
             PodCoverage(pod, owners, faults, pod in result.read_from, bool(owners) and pod not in members.first)
         )
+    return rows
+
+
+def tabulate_roles(
+    result: ChaosTestResult, members: Membership, targets: Sequence[str], kinds: Sequence[str]
+) -> list[RoleCoverage]:
+    """Return a row for the leader and one for the followers of each target whose leader was ever known."""
+    rows = []
+    for index, target in enumerate(targets):
+        hits = [
+            (fault, {role for pod, role in fault.roles.items() if index in members.targets_of.get(pod, ())})
+            for fault in result.faults
+            if fault.counts
+        ]
+        for role in get_args(Role) if any(roles for _, roles in hits) else ():
+            faults = {
+                kind: [each.number for each, roles in hits if each.kind == kind and role in roles] for kind in kinds
+            }
+            rows.append(RoleCoverage(role, target, faults))
     return rows
 
 

@@ -7,15 +7,15 @@ So a marker is first written through every server that accepts one, and only rea
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.deploy.chaos.verdict.anomalies import build_final_read
+from argosy.deploy.chaos.verdict.anomalies import Differences, build_final_read, compare
 from argosy.deploy.chaos.verdict.history import ClientOperation, Value
 from argosy.deploy.chaos.verdict.result import FinalRead
 from argosy.deploy.chaos.verdict.traffic.clients import Clients
+from argosy.deploy.chaos.verdict.traffic.keys import MAX_KEYS
 from argosy.deploy.chaos.verdict.workloads.base import Server
 
 POLL_S: Final = 0.5
@@ -38,6 +38,13 @@ class FinalReader:
     expected: Collection[str] = ()
     """The pods that may take all of `timeout_s` to show the markers."""
     gives_up: Callable[[], bool] = bool
+    is_patient: bool = False
+    """Whether every difference gets all of `timeout_s` to go away, even if nothing suggests that it will."""
+    are_clients_running: bool = False
+    known: Differences = field(default_factory=dict)
+    """What earlier reads have already waited for."""
+    on_read: Callable[[FinalRead, Differences, float], None] = lambda *_: None
+    """Gets each state that was read, with its differences and the time at which that read began."""
     problem: str = ""
     """Why the last attempt failed."""
     is_split: bool = False
@@ -45,8 +52,8 @@ class FinalReader:
     is_consuming: bool = False
     """Whether a server has returned a marker, and then no longer."""
     has_unwritable_keys: bool = False
-    is_lagging: bool = False
-    """Whether the time ran out while missing writes might still have arrived."""
+    has_written: bool = False
+    """Whether a marker of any attempt was acknowledged."""
     _deadline_s: float = 0.0
     _unwritten: list[str] | None = None
 
@@ -54,34 +61,27 @@ class FinalReader:
         """Return what the up-to-date servers have, or None if there is none in time or before `gives_up` holds."""
         self._deadline_s = self.now_s() + self.timeout_s
         while True:
-            found = await self._attempt(writes_every_key=writes_every_key, waits_for_late_writes=True)
-            if found is not None or self._is_over():
+            found = await self._attempt(writes_every_key=writes_every_key)
+            if self._is_over() or (found is not None and not set(found.left_out) & set(self.expected)):
                 return found
             if self.is_split:  # Each attempt has new markers, which a server that always lags by more never shows.
                 self.catch_up_s = min(2 * self.catch_up_s, max(self.catch_up_s, self._deadline_s - self.now_s()))
             await asyncio.sleep(POLL_S)
 
-    async def read_meanwhile(self) -> FinalRead | None:
-        """Try once, while the clients run, to read from up-to-date servers. Return None if that is slow or fails."""
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(self.timeout_s):
-                if found := await self._attempt(writes_every_key=False, waits_for_late_writes=False):
-                    found.is_current = False
-                return found
-        return None
-
-    async def read_what_is_left(self) -> FinalRead | None:
+    async def read_what_is_left(self, since: int = 0) -> FinalRead | None:
         """Return what the servers that respond have, up to date or not, or None if none responds."""
+        begun_s = self.now_s()
         if not (found := await self._read_all(self.clients.servers.servers(), self.clients.keys)):
             return None
-        final = self._build(found)
+        final = self._build(found, since)
         final.is_current = False
+        self.on_read(final, compare(self.clients.operations, final), begun_s)
         return final
 
     def _is_over(self) -> bool:
         return self.now_s() >= self._deadline_s or self.gives_up()
 
-    async def _attempt(self, *, writes_every_key: bool, waits_for_late_writes: bool) -> FinalRead | None:
+    async def _attempt(self, *, writes_every_key: bool) -> FinalRead | None:
         servers, since = self.clients.servers.servers(), self.clients.now_ns()
         written = await asyncio.gather(*map(self.clients.write_once, servers))
         markers = [operation for operation in written if operation.done]
@@ -89,6 +89,7 @@ class FinalReader:
         if not markers:
             self.problem = f"no write was acknowledged ({self.clients.last_error})"
             return None
+        self.has_written = True
         writers = [server for server, operation in zip(servers, written, strict=True) if operation.done]
         responding, current = await self._wait_for_markers(servers, markers)
         if not responding:
@@ -101,15 +102,18 @@ class FinalReader:
         if writes_every_key:
             if not await self._write_every_key([*writers, *(each for each in servers if each not in writers)]):
                 return None
-            since = self.clients.now_ns() + 1  # No client runs, so every write so far must be there.
+            if not self.are_clients_running:  # Every write so far must be there.
+                since = self.clients.now_ns() + 1
+        begun_s = self.now_s()
         read = await self._read_all(sorted(current, key=lambda server: server.pod), self.clients.keys)
         if not (found := {server: values for server, values in read.items() if _has_all(values, markers)}):
             self.is_consuming |= bool(read)
             failure = f"no read succeeded ({self.clients.last_error})"
             self.problem = "a write was read once, and was missing from the next read" if read else failure
             return None
-        if waits_for_late_writes:
-            await self._wait_for_late_writes(found, writers, since)
+        if not await self._wait_for_late_writes(found, writers, since, begun_s):
+            self.problem = "the pods changed while they were read"
+            return None
         final = self._build(found, since)
         final.left_out = [server.pod for server in servers if server not in found]
         return final
@@ -117,7 +121,9 @@ class FinalReader:
     async def _write_every_key(self, servers: Sequence[Server]) -> bool:
         """Return whether every key takes a write. A marker shows that only for its own shard."""
         if self._unwritten is None:
-            self._unwritten = [] if self.clients.has_key_per_write else self.clients.keys
+            # Transactions keep starting new lists, of which the latest are enough between two faults.
+            keys = self.clients.keys[-MAX_KEYS:] if self.are_clients_running else self.clients.keys
+            self._unwritten = [] if self.clients.has_key_per_write else keys
         left = self._unwritten = await self.clients.write_each(servers, self._unwritten)
         if left:
             self.has_unwritable_keys = True
@@ -142,25 +148,38 @@ class FinalReader:
             await asyncio.sleep(POLL_S)
 
     async def _wait_for_late_writes(
-        self, found: dict[Server, _Values], writers: Sequence[Server], since: int
-    ) -> None:
-        """Read the keys that lack writes again until no more arrive, because not every store replicates in order."""
+        self, found: dict[Server, _Values], writers: Sequence[Server], since: int, begun_s: float
+    ) -> bool:
+        """Read the keys that differ again until they stop changing, because not every store replicates in order.
+
+        Return False if one of the servers has gone meanwhile, because its replacement may have the data.
+        """
         fewest, settled_s = None, 0.0
         while True:
-            gaps = _find_gaps(self.clients, self._build(found), since)
+            differences = compare(self.clients.operations, final := self._build(found, since))
+            self.on_read(final, differences, begun_s)
+            gaps = _find_gaps(self.clients, final, self._list_awaited(differences))
             if fewest is None or gaps.count < fewest:
                 fewest, settled_s = gaps.count, self.now_s() + self.settle_s
-            self.is_lagging = gaps.is_elsewhere or bool(gaps.stale_keys)
-            is_settled = self.now_s() >= settled_s
-            if not gaps.count or (is_settled and (not self.is_lagging or self._is_over())):
-                return
+            may_change = self.is_patient or gaps.is_elsewhere or bool(gaps.stale_keys)
+            if not gaps.count or (self.now_s() >= settled_s and (not may_change or self._is_over())):
+                return True
             # Only a later write shows that a shard is not just behind.
             await self.clients.write_each(writers, sorted(gaps.stale_keys))
             await asyncio.sleep(min(self.settle_s / 2, 4 * POLL_S))
+            if not self._is_over() and found.keys() - set(self.clients.servers.servers()):
+                return False
             later = [one.key for one in self.clients.operations if one.begun >= since] if gaps.stale_keys else []
-            keys = gaps.keys.union(later)
+            keys, begun_s = gaps.keys.union(later), self.now_s()
             for server, values in (await self._read_all(list(found), list(keys))).items():
                 found[server] |= values
+
+    def _list_awaited(self, differences: Differences) -> Differences:
+        return {
+            kind: {value: pods for value, pods in values.items() if value not in self.known.get(kind, ())}
+            for kind, values in differences.items()
+            if kind != "doubled" or not self.clients.allows_duplicates
+        }
 
     async def _read_all(self, servers: Sequence[Server], keys: Sequence[str]) -> dict[Server, _Values]:
         found = await asyncio.gather(*(self.clients.read_keys(server, keys, self.timeout_s) for server in servers))
@@ -172,33 +191,34 @@ class FinalReader:
 
 @dataclass
 class _Gaps:
-    """The acknowledged writes that some pods lack."""
+    """The values that are wrong on some pods."""
 
     count: int
     keys: set[str]
     stale_keys: set[str]
     """The keys in which a pod shows no write that began after a missing one. An empty name stands for any key."""
     is_elsewhere: bool
-    """Whether another pod has one of them, from which it may yet be copied."""
+    """Whether one of them is right on another pod, from which it may yet be copied."""
 
 
-def _find_gaps(clients: Clients, final: FinalRead, since: int) -> _Gaps:
-    writes = [one for one in clients.operations if one.done and one.kind == "write"]
-    gaps, lacking, is_one_group = _Gaps(0, set(), set(), False), list[set[int]](), clients.has_key_per_write
-    for values in final.values.values():
+def _find_gaps(clients: Clients, final: FinalRead, differences: Differences) -> _Gaps:
+    wrong = [(value, pods) for values in differences.values() for value, pods in values.items()]
+    writes = {one.value: one for one in clients.operations if one.kind == "write"} if wrong else {}
+    keys, is_elsewhere = (
+        {writes[value].key for value, _ in wrong},
+        any(len(pods) < len(final.values) for _, pods in wrong),
+    )
+    gaps = _Gaps(sum(len(pods) for _, pods in wrong), keys, set(), is_elsewhere)
+    for pod, values in final.values.items():
+        missing = [writes[value] for value, pods in differences.get("lost", {}).items() if pod in pods]
         present, newest = set(values), dict[str, int]()
-        missing = [one for one in writes if one.value not in present and one.done < since]
-        for one in writes if missing else ():
-            if one.value in present:
-                group = "" if is_one_group else one.key
+        for one in writes.values() if missing else ():
+            if one.done and one.value in present:
+                group = "" if clients.has_key_per_write else one.key
                 newest[group] = max(newest.get(group, 0), one.begun)
         for one in missing:
-            if one.done > newest.get(group := "" if is_one_group else one.key, 0):
+            if one.done > newest.get(group := "" if clients.has_key_per_write else one.key, 0):
                 gaps.stale_keys.add(group)
-        gaps.count += len(missing)
-        gaps.keys.update(one.key for one in missing)
-        lacking.append({one.value for one in missing})
-    gaps.is_elsewhere = any(each != lacking[0] for each in lacking)
     return gaps
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 from argosy.deploy.chaos.verdict.application import Application
-from argosy.deploy.chaos.verdict.history import ClientOperation
+from argosy.deploy.chaos.verdict.history import ClientOperation, find_deletions
 from argosy.deploy.chaos.verdict.traffic.clients import Clients
 from argosy.deploy.chaos.verdict.traffic.keys import MIN_KEYS
 from argosy.deploy.chaos.verdict.workloads.base import Server
@@ -92,6 +92,8 @@ class Replicas:
         """Return the pods that have `any` or `all` of these writes."""
         keys = list({each.key for each in writes})
         found = await asyncio.gather(*(self._clients.read_keys(server, keys, READ_TIMEOUT_S) for server in servers))
+        deletions = find_deletions(self._clients.operations)  # Some may have begun during the reads.
+        writes = [each for each in writes if each.value not in deletions]
         return {
             server.pod
             for server, values in zip(servers, found, strict=True)

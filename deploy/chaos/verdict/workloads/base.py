@@ -10,13 +10,18 @@ from typing import Final
 from argosy.deploy.chaos.verdict.history import Value
 
 MAX_VALUE_CHARS: Final = 60
+NOTHING_DELETED: Final = "the value was not there"
 
 PlainStep = tuple[str, int, int | None]
 """A step of a transaction: `append` with the number of a list and a value, or `read` with such a number and None."""
 
 
 class Rejected(Exception):
-    """Raised by a workload's `write` or `transact` if the error proves that it did not happen, and never will."""
+    """Raised by a workload's `write`, `delete` or `transact` if the error proves that it will never take effect."""
+
+
+class CannotDelete(Rejected):
+    """Raised by a built-in workload's `delete` if the application turns out to have no deletions."""
 
 
 @dataclass(frozen=True)
@@ -56,6 +61,10 @@ class Connection(ABC):
     @abstractmethod
     async def read(self, key: str) -> Iterable[object]:
         """Return a key's values, with any duplicates. A key that does not exist has none."""
+
+    async def delete(self, key: str, value: int) -> None:
+        """Remove a value from a key, if the workload `has_delete`. Raises Rejected as `write` does."""
+        raise NotImplementedError
 
     async def drain(self, key: str) -> Iterable[object]:
         """Consume and return a key's values. This is called only if the workload `has_drain`."""
@@ -103,6 +112,7 @@ class Workload:
     warnings: tuple[str, ...] = ()
     has_write: bool = True
     has_transact: bool = False
+    has_delete: bool = False
     hide_password: Callable[[str], str] = str
     """Removes the password from a text that the application or a library wrote."""
 

@@ -8,7 +8,14 @@ from typing import Final
 from argosy.base.ip_families import join_host_port
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.verdict.workloads.address import Address
-from argosy.deploy.chaos.verdict.workloads.base import Connection, Rejected, Resolver, Server, Workload
+from argosy.deploy.chaos.verdict.workloads.base import (
+    NOTHING_DELETED,
+    Connection,
+    Rejected,
+    Resolver,
+    Server,
+    Workload,
+)
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Code, RpcError
@@ -28,7 +35,7 @@ def build_workload(address: Address) -> Workload:
     async def connect(server: Server, _: Resolver) -> Connection:
         return _Etcd(server, f"/{address.name}/" if address.name else "/")
 
-    return Workload(connect, address.host, address.port, 2379)
+    return Workload(connect, address.host, address.port, 2379, has_delete=True)
 
 
 class _Etcd(Connection):
@@ -38,8 +45,18 @@ class _Etcd(Connection):
 
     async def write(self, key: str, value: int) -> None:
         request = pb.PutRequest(key=self._range_of(key)[0] + b"%d" % value, value=b"%d" % value)
+        await self._change("Put", request.SerializeToString())
+
+    async def delete(self, key: str, value: int) -> None:
+        request = pb.DeleteRangeRequest(key=self._range_of(key)[0] + b"%d" % value)
+        if not pb.DeleteRangeResponse.FromString(
+            await self._change("DeleteRange", request.SerializeToString())
+        ).deleted:
+            raise Rejected(NOTHING_DELETED)
+
+    async def _change(self, method: str, request: bytes) -> bytes:
         try:
-            await self._call("Put", request.SerializeToString())
+            return await self._call(method, request)
         except RpcError as error:
             if error.code in _REJECTIONS:
                 raise Rejected(error.message) from None

@@ -10,7 +10,15 @@ from typing import Any, Final
 
 from argosy.base.optional_dependencies import require_workload_extra
 from argosy.deploy.chaos.verdict.workloads.address import Address
-from argosy.deploy.chaos.verdict.workloads.base import Connection, PlainStep, Rejected, Resolver, Server, Workload
+from argosy.deploy.chaos.verdict.workloads.base import (
+    NOTHING_DELETED,
+    Connection,
+    PlainStep,
+    Rejected,
+    Resolver,
+    Server,
+    Workload,
+)
 
 _UNDEFINED_TABLE: Final = "42P01"
 _REJECTIONS: Final = ("25006", "40001", "40P01", "42501", _UNDEFINED_TABLE)
@@ -38,7 +46,7 @@ def build_workload(address: Address) -> Workload:
         )
         return _Postgres(link)
 
-    return Workload(connect, address.host, address.port, 5432, has_transact=True)
+    return Workload(connect, address.host, address.port, 5432, has_transact=True, has_delete=True)
 
 
 class _Postgres(Connection):
@@ -52,8 +60,15 @@ class _Postgres(Connection):
         await self._link.execute(f"CREATE TABLE IF NOT EXISTS {key} (value bigint)")
 
     async def write(self, key: str, value: int) -> None:
+        await self._change(f"INSERT INTO {key} VALUES ({value:d})")  # noqa: S608
+
+    async def delete(self, key: str, value: int) -> None:
+        if await self._change(f"DELETE FROM {key} WHERE value = {value:d}") == "DELETE 0":  # noqa: S608
+            raise Rejected(NOTHING_DELETED)
+
+    async def _change(self, statement: str) -> str:
         try:
-            await self._link.execute(f"INSERT INTO {key} VALUES ({value:d})")  # noqa: S608
+            return str(await self._link.execute(statement))
         except Exception as error:
             if getattr(error, "sqlstate", "") in _REJECTIONS:
                 raise Rejected(*error.args) from None

@@ -32,14 +32,15 @@ _PARAMETERS: Final = {
     "setup": ("connection", "key"),
     "write": ("connection", "key", "value"),
     "read": ("connection", "key"),
+    "delete": ("connection", "key", "value"),
     "cleanup": ("connection", "key"),
     "close": ("connection",),
     "drain": ("connection", "key"),
     "leader": ("connection",),
     "transact": ("connection", "key", "steps", "isolation"),
 }
-_ADDED_LATER: Final = ("drain", "leader", "transact")
-"""A file that was written for 0.6.0 may use these names for something else."""
+_ADDED_LATER: Final = ("drain", "leader", "transact", "delete")
+"""A file that was written for an earlier release may use these names for something else."""
 _threads = threading.BoundedSemaphore(MAX_THREADS)
 
 
@@ -59,6 +60,11 @@ def load_workload(path: str, address: Address) -> Workload:
                     other = f", or transact({', '.join(_PARAMETERS['transact'])}) for --isolation"
                 raise FaultError(f"--workload {path}: it must define {signature}{other}")
             warnings.append(f"the workload's `{name}` is not used, because it is not a function {signature}")
+    allows_duplicates = getattr(module, "ALLOW_DUPLICATES", False) is True
+    # Only a read shows that there is something to delete, and a duplicate may rightly arrive after a deletion.
+    if "delete" in usable and ("read" not in usable or allows_duplicates):
+        usable.remove("delete")
+        warnings.append("the workload's `delete` is not used, because it needs `read` and no ALLOW_DUPLICATES")
 
     async def connect(server: Server, _: Resolver) -> Connection:
         options = dict(parse_qsl(address.query))
@@ -77,7 +83,8 @@ def load_workload(path: str, address: Address) -> Workload:
         has_read="read" in usable,
         has_drain="drain" in usable,
         has_leader="leader" in usable,
-        allows_duplicates=getattr(module, "ALLOW_DUPLICATES", False) is True,
+        has_delete="delete" in usable,
+        allows_duplicates=allows_duplicates,
         may_ignore_keys=True,
         warnings=tuple(warnings),
     )
@@ -85,10 +92,15 @@ def load_workload(path: str, address: Address) -> Workload:
 
 def _has_function(module: ModuleType, name: str) -> bool:
     try:
-        inspect.signature(getattr(module, name)).bind(*_PARAMETERS[name])
-    except (AttributeError, TypeError):
+        (signature := inspect.signature(getattr(module, name))).bind(*_PARAMETERS[name])
+    except (AttributeError, TypeError, ValueError):
         return False
-    return True
+    if name != "delete":
+        return True
+    # A helper of an earlier file, such as `delete(server, path, token)`, must not be called with a key and a value.
+    of_write = list(inspect.signature(module.write).parameters)[2:3] if _has_function(module, "write") else []
+    third = list(signature.parameters.values())[2:3]
+    return any(each.name in ("value", *of_write) and each.default is each.empty for each in third)
 
 
 def _import_file(path: str) -> ModuleType:
@@ -122,6 +134,9 @@ class _UserConnection(Connection):
 
     async def read(self, key: str) -> Iterable[object]:
         return await self._collect("read", key)
+
+    async def delete(self, key: str, value: int) -> None:
+        await call_function(self._module.delete, self._handle, key, value)
 
     async def drain(self, key: str) -> Iterable[object]:
         return await self._collect("drain", key)
@@ -163,18 +178,32 @@ async def call_function(function: Callable[..., Any], *arguments: object) -> Any
     """Call a user's function without blocking the event loop, and return its result."""
     if inspect.iscoroutinefunction(function):
         return await function(*arguments)
-    result = await asyncio.wrap_future(_start_thread(function, arguments))
+
+    def call() -> Any:
+        found = function(*arguments)
+        return list(found) if isinstance(found, Iterator) else found
+
+    result = await asyncio.wrap_future(_start_thread(call))
     return await result if inspect.iscoroutine(result) else result
 
 
-def _start_thread(function: Callable[..., Any], arguments: tuple[object, ...]) -> concurrent.futures.Future[Any]:
+class DaemonExecutor(concurrent.futures.ThreadPoolExecutor):
+    """The default executor of a loop that runs a user's code, whose `asyncio.to_thread` may never return."""
+
+    def submit(
+        self, function: Callable[..., Any], /, *arguments: Any, **named: Any
+    ) -> concurrent.futures.Future[Any]:
+        """Call a function in a daemon thread."""
+        return _start_thread(lambda: function(*arguments, **named))
+
+
+def _start_thread(function: Callable[[], Any]) -> concurrent.futures.Future[Any]:
     """Call a function in a daemon thread, because a pool's thread that hangs would keep the process from exiting."""
     future: concurrent.futures.Future[Any] = concurrent.futures.Future()
 
     def run() -> None:
         try:
-            result = function(*arguments)
-            future.set_result(list(result) if isinstance(result, Iterator) else result)
+            future.set_result(function())
         except BaseException as error:  # `pytest.fail` raises no Exception.
             is_plain = isinstance(error, Exception) and not isinstance(error, StopIteration)
             future.set_exception(error if is_plain else RuntimeError(repr(error)))

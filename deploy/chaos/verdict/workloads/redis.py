@@ -11,7 +11,14 @@ from argosy.base.ip_families import is_ip_address
 from argosy.base.optional_dependencies import require_workload_extra
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.verdict.workloads.address import Address
-from argosy.deploy.chaos.verdict.workloads.base import Connection, Rejected, Resolver, Server, Workload
+from argosy.deploy.chaos.verdict.workloads.base import (
+    NOTHING_DELETED,
+    Connection,
+    Rejected,
+    Resolver,
+    Server,
+    Workload,
+)
 
 if TYPE_CHECKING:
     from redis.asyncio import Connection as Link
@@ -29,7 +36,7 @@ def build_workload(address: Address) -> Workload:
     async def connect(server: Server, _: Resolver) -> Connection:
         return _Redis(await _open(server, address, int(address.name or 0)))
 
-    return Workload(connect, address.host, address.port, 6379)
+    return Workload(connect, address.host, address.port, 6379, has_delete=True)
 
 
 def build_sentinel_workload(address: Address) -> Workload:
@@ -46,7 +53,7 @@ def build_sentinel_workload(address: Address) -> Workload:
             sentinel = await _open(server, address)
         return _ThroughSentinel(sentinel, server, address, resolve)
 
-    return Workload(connect, address.host, address.port, 26379)
+    return Workload(connect, address.host, address.port, 26379, has_delete=True)
 
 
 async def _open(server: Server, address: Address, database: int = 0) -> Link:
@@ -84,12 +91,19 @@ class _Redis(Connection):
         return self._link
 
     async def write(self, key: str, value: int) -> None:
+        await self._change("RPUSH", key, value)
+
+    async def delete(self, key: str, value: int) -> None:
+        if not await self._change("LREM", key, 0, value):
+            raise Rejected(NOTHING_DELETED)
+
+    async def _change(self, *words: str | int) -> Any:
         from redis import exceptions
 
         proofs = (exceptions.ReadOnlyError, exceptions.BusyLoadingError, exceptions.OutOfMemoryError)
         link = await self._find_link()
         try:
-            await _call(link, "RPUSH", key, value)
+            return await _call(link, *words)
         except exceptions.RedisError as error:
             if isinstance(error, proofs) or (error.args and str(error.args[0]).startswith(_REJECTIONS)):
                 raise Rejected(*error.args) from None

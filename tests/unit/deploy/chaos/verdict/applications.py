@@ -58,6 +58,7 @@ class Application(Store):
         timeout_s: float = 60,
         kinds: tuple = ("kill",),
         caveat: str = "",
+        is_patient: bool = False,
         **settings: object,
     ) -> ChaosTestResult:
         def inject(_: Step, victims: object) -> ActiveFault:
@@ -76,5 +77,5 @@ class Application(Store):
             injector, guard = SimpleNamespace(inject=inject), AddressGuard(bool, print)
             bed = Testbed(options, self.workload, self, injector, loop, self.stop, print, guard, self.count_run)
             steps = [Step(0, 0, Fault(kind, (WRITER,), {"round": 0, "target": 0, "pick": 0})) for kind in kinds]
-            Attempt(bed, result).run(dict(enumerate(steps, 1)), len(steps))
+            Attempt(bed, result, is_patient=is_patient).run(dict(enumerate(steps, 1)), len(steps))
         return result

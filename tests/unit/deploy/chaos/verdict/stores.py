@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 
+from argosy.deploy.chaos.verdict.anomalies import compare, describe_difference, list_impossible
 from argosy.deploy.chaos.verdict.history import NS_PER_S, ClientOperation
+from argosy.deploy.chaos.verdict.result import Anomaly, FinalRead
 from argosy.deploy.chaos.verdict.workloads.base import Connection, Rejected, Server, Workload
 
 
@@ -15,6 +17,15 @@ def write(value: int, begun_s: float, done_s: float = 0, **fields: object) -> Cl
 
 def read(seen: list, begun_s: float, done_s: float, **fields: object) -> ClientOperation:
     return ClientOperation("read", int(begun_s * NS_PER_S), int(done_s * NS_PER_S), seen=seen, **fields)
+
+
+def delete(value: int, begun_s: float, done_s: float = 0, **fields: object) -> ClientOperation:
+    return ClientOperation("delete", int(begun_s * NS_PER_S), int(done_s * NS_PER_S), value=value, **fields)
+
+
+def check_writes(history: list[ClientOperation], final: FinalRead) -> list[Anomaly]:
+    found = [describe_difference(history, kind, values, final) for kind, values in compare(history, final).items()]
+    return [*found, *list_impossible(history, final)]
 
 
 class Store:

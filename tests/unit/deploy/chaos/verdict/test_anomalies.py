@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from argosy.deploy.chaos.verdict.anomalies import check_reads, check_writes, find_causes, list_uncertain_causes
+from argosy.deploy.chaos.verdict.anomalies import check_reads, find_causes, list_uncertain_causes
 from argosy.deploy.chaos.verdict.result import ChaosTestResult, FaultRun, FinalRead
-from tests.unit.deploy.chaos.verdict.stores import read, write
+from tests.unit.deploy.chaos.verdict.stores import check_writes, delete, read, write
 
 HISTORY = [write(1, 1, 2), write(2, 3, 4), write(3, 5, error="timed out"), write(4, 6, is_rejected=True)]
 
@@ -29,6 +29,37 @@ HISTORY = [write(1, 1, 2), write(2, 3, 4), write(3, 5, error="timed out"), write
 def test_final_read_is_compared_with_what_clients_were_told(final: FinalRead, expected: dict) -> None:
     found = check_writes(HISTORY, final)
     assert {each.kind: [operation.value for operation in each.operations] for each in found} == expected
+
+
+@pytest.mark.parametrize(
+    ("deletion", "final", "expected"),
+    [
+        (delete(1, 3, 4), FinalRead({"a": []}), []),
+        (delete(1, 3, 4), FinalRead({"a": [], "b": [1]}), ["resurrected"]),
+        (delete(1, 3, 4), FinalRead({"a": [], "b": [1]}, is_current=False), []),
+        (delete(1, 3, 4), FinalRead({"a": [1], "b": []}, since=int(3.5e9)), []),
+        (delete(1, 3, error="timed out"), FinalRead({"a": [1], "b": []}), []),
+        (delete(1, 3, is_rejected=True), FinalRead({"a": [1]}), []),
+        (delete(1, 3, is_rejected=True), FinalRead({"a": []}), ["lost"]),
+    ],
+)
+def test_only_a_deletion_with_a_known_outcome_accuses(deletion: object, final: FinalRead, expected: list) -> None:
+    assert [each.kind for each in check_writes([write(1, 1, 2), deletion], final)] == expected
+
+
+@pytest.mark.parametrize(
+    ("found", "is_stale"),
+    [(read([], 2.2, 2.8), True), (read([], 2.5, 3.5), False), (read([1], 3.5, 5), False), (read([1], 5, 6), True)],
+)
+def test_a_deletion_takes_effect_between_its_request_and_its_response(found: object, is_stale: bool) -> None:
+    (result := passing_result()).operations = [write(1, 1, 2), delete(1, 3, 4), found]
+    check_reads(result, 100)
+    assert [each.kind for each in result.anomalies] == ["stale"] * is_stale
+
+
+def test_without_a_read_in_between_the_fault_that_hit_the_pod_which_lacks_a_write_is_blamed() -> None:
+    faults = [FaultRun(number, "lose-volume", "", number, number, pods=[f"db-{number}"]) for number in (1, 2)]
+    assert count_causes(faults, [write(1, 0.1), write(2, 0.2)], lacking={1: {"db-1"}, 2: {"db-2"}}) == {1: 1, 2: 1}
 
 
 def count_causes(*arguments: object, **options: object) -> dict[int, int]:

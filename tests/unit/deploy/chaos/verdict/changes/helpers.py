@@ -35,6 +35,10 @@ class Writes:
 
     def __init__(self, *behind: str) -> None:
         self.behind, self.is_held, self.asked_while_held = behind, False, []
+        self.on_judge: Callable[[], object] = str
+
+    async def judge(self) -> None:
+        self.on_judge()
 
     async def find_missing(self, pod: JsonObject) -> str:
         self.asked_while_held += [meta.name(pod)] * self.is_held

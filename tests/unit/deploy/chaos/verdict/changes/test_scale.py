@@ -30,7 +30,10 @@ async def test_a_resource_is_scaled_through_its_subresource(world: World) -> Non
     await start_operator(world, 3)
     async with world.follow("cluster/pg") as application:
         before = uids(application)
-        await scale_down_and_up(change := change_of(application, hold_s=5), Writes("db-2"))
+        writes, judged = Writes("db-2"), []
+        writes.on_judge = lambda: judged.append(len(application.pods()))
+        await scale_down_and_up(change := change_of(application, hold_s=5), writes)
+        assert judged == [2]
         assert change.hit == ["db-2"] and change.text == "scaled cluster/pg from 3 to 2 and back"
         assert len(uids(application) - before) == 1 and len(application.pods()) == 3
 

@@ -7,22 +7,30 @@ import asyncio
 import pytest
 
 from argosy.deploy.chaos.fault import Fault, FaultError
-from argosy.deploy.chaos.schedule import WRITER, Step
+from argosy.deploy.chaos.schedule import ALL_PODS, WRITER, Step
+from argosy.deploy.chaos.verdict.injection.kinds import NEXT_POD
 from argosy.deploy.chaos.verdict.injection.victims import Leaders, choose_victims
+from argosy.deploy.chaos.verdict.result import FaultRun
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import deployment
 from tests.unit.deploy.chaos.verdict.applications import Application
 from tests.unit.deploy.chaos.verdict.failover import follow_failovers
 from tests.unit.deploy.chaos.verdict.simulated import World, database, in_cluster
 
+SETTINGS = {"round": 1, "target": 0, "pick": 3}
 
-def choose(kind: str, pods: int, busy: tuple[str, ...] = ()) -> list[str]:
+
+def build_application(pods: int) -> Application:
     application = Application()
     application.data = {f"db-{number}": {} for number in range(pods)}
     listed = [pod | {"metadata": pod["metadata"] | {"uid": pod["metadata"]["name"]}} for pod in application.pods()]
     application.pods = lambda: listed
-    step = Step(0, 0, Fault(kind, (WRITER,), {"round": 1, "target": 0, "pick": 3}))
-    return choose_victims(step, application, Leaders(named=["db-0"]), [], busy).names
+    return application
+
+
+def choose(kind: str, pods: int) -> list[str]:
+    step = Step(0, 0, Fault(kind, (WRITER,), SETTINGS))
+    return choose_victims(step, build_application(pods), Leaders(named=["db-0"]), []).names
 
 
 @pytest.mark.parametrize(("pods", "minority"), [(3, 1), (4, 1), (5, 2), (7, 3)])
@@ -36,8 +44,29 @@ def test_two_pods_have_no_minority() -> None:
         choose("split", 2)
 
 
-def test_a_second_fault_hits_another_pod_if_there_is_one() -> None:
-    assert (choose("kill", 2, ("db-0",)), choose("kill", 1, ("db-0",))) == (["db-1"], ["db-0"])
+@pytest.mark.parametrize(
+    ("whom", "pods", "spares_busy", "hit"),
+    [
+        (WRITER, 2, False, ["db-0"]),
+        (ALL_PODS, 2, False, ["db-0", "db-1"]),
+        (NEXT_POD, 2, False, ["db-1"]),
+        (NEXT_POD, 1, False, ["db-0"]),
+        (WRITER, 2, True, ["db-1"]),
+    ],
+)
+def test_a_second_fault_hits_the_pod_of_the_first_only_if_the_plan_names_it(
+    whom: str, pods: int, spares_busy: bool, hit: list[str]
+) -> None:
+    (application := build_application(pods)).unready.add("db-0")
+    step, leaders = Step(0, 0, Fault("kill", (whom,), SETTINGS)), Leaders(former=["db-0"])
+    victims = choose_victims(step, application, leaders, [], ["db-0"], spares_busy=spares_busy)
+    assert victims.names == hit and bool(victims.miss) == spares_busy
+
+
+def test_a_follower_is_hit_even_if_each_fault_has_moved_the_leadership_on() -> None:
+    earlier = [FaultRun(1, "partition", "", 0, pods=["db-0"], roles={"db-0": "leader"})]
+    step = Step(0, 0, Fault("partition", (NEXT_POD,), SETTINGS))
+    assert choose_victims(step, build_application(2), Leaders(named=["db-1"]), earlier).names == ["db-0"]
 
 
 KILL = Step(0, 0, Fault("kill", (WRITER,), {"round": 0, "target": 0, "pick": 0}))

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 import sys
 from pathlib import Path
 
 import pytest
 
+from argosy.deploy.chaos.verdict.evidence import render_history
 from argosy.deploy.chaos.verdict.judging import checks, final_read, replicas
 from argosy.deploy.chaos.verdict.traffic.keys import MIN_KEYS
 from argosy.deploy.chaos.verdict.workloads import python_file
@@ -51,6 +54,58 @@ def test_a_replica_that_stops_following_fails(
     )
     assert [each.kind for each in result.anomalies] == ["behind"] and len(result.faults) == 1
     assert result.anomalies[0].text.startswith("db-0 had replicated before")
+
+
+@pytest.mark.parametrize("repair_s", [None, 2.5])
+def test_a_loss_counts_if_it_outlasts_the_recovery_timeout(
+    application: Application, tmp_path: Path, repair_s: float | None
+) -> None:
+    data, hidden = load(application, tmp_path, READ).data, []
+
+    def repair() -> None:
+        while hidden:
+            next(iter(data.values())).append(hidden.pop())
+
+    def hide_and_then_repair() -> None:
+        if len(application.victims) > 2:  # The first fault hits both pods.
+            return repair()
+        hidden.append(next(iter(data.values())).pop(0))
+        return repair_s and asyncio.get_running_loop().call_later(repair_s, repair)
+
+    result = application.run(
+        hide_and_then_repair, timeout_s=60 if repair_s else 1, kinds=("kill", "kill"), is_patient=True
+    )
+    assert [fault.lost for fault in result.faults] == [0 if repair_s else 1, 0]
+    assert result.verdict == "passed" if repair_s else "first showed after fault 1" in result.anomalies[0].text
+    lines = [json.loads(line) for line in render_history(result).splitlines()]
+    assert {(each["check"], each["pod"]) for each in lines if each.get("wrong")} == {
+        ("after fault 1", "db-0"),
+        ("after fault 1", "db-1"),
+    }
+
+
+def test_a_pod_that_only_the_next_fault_would_make_ready_fails(application: Application) -> None:
+    application.list_problems = lambda: ["db-0 is not ready"] * (len(application.victims) == 1)
+    result = application.run(list, timeout_s=0.5, kinds=("pause", "kill"))
+    assert [each.kind for each in result.anomalies] == ["unrecovered"] and len(result.faults) == 1
+
+
+@pytest.mark.parametrize(
+    ("source", "deletes"),
+    [
+        ("async def delete(server, key, value): ...", True),
+        ("def write(c, k, v): ...\ndef delete(c, k, v): ...", True),
+        ("def delete(server, key): ...", False),
+        ("def delete(server, path, token): ...", False),
+        ("def delete(server, key, value=None): ...", False),
+        ("def delete(server, key, value): ...\nALLOW_DUPLICATES = True", False),
+    ],
+)
+def test_an_older_files_helper_is_not_taken_for_delete(
+    application: Application, tmp_path: Path, source: str, deletes: bool
+) -> None:
+    load(application, tmp_path, READ + source)
+    assert application.workload.has_delete == deletes != bool(application.workload.warnings)
 
 
 def test_a_pod_that_never_followed_is_only_a_warning(application: Application) -> None:

@@ -51,6 +51,17 @@ def test_a_pass_shows_what_hit_each_pod_and_names_the_spared_ones() -> None:
     assert rest.index('id="coverage"') < rest.index('id="plot"')
 
 
+def test_the_table_shows_which_faults_hit_a_leader_and_which_a_follower() -> None:
+    result = judge(("delete", "db-0"), ("delete", "db-1"), ("kill", "db-0"))
+    for fault, role in zip(result.faults, ("leader", "leader", "follower"), strict=True):
+        fault.roles = {fault.pods[0]: role}
+    (members := coverage.Membership()).note([["front-a"], ["db-0", "db-1"]])
+    result.role_coverage = coverage.tabulate_roles(result, members, TARGETS, KINDS)
+    rows = [line.split() for line in str(result).splitlines() if line.startswith("  as ")]
+    assert rows == [["as", "leader", "sts/db", "1,2", "-"], ["as", "follower", "sts/db", "-", "3"]]
+    assert "<td>as follower</td>" in render_report(result)
+
+
 @pytest.mark.parametrize("kind", ["step", "kill-operator", "scale", "kill"])
 def test_a_longer_test_is_advised_only_if_it_would_hit_more_pods(kind: str) -> None:
     result = ChaosTestResult("sts/db", "redis", 1, "k", faults=[FaultRun(1, kind, "", 1, 2, pods=["db-0"])])

@@ -5,14 +5,13 @@ from __future__ import annotations
 import asyncio
 import itertools
 
-from argosy.deploy.chaos.verdict.anomalies import check_writes
 from argosy.deploy.chaos.verdict.judging.final_read import FinalReader
 from argosy.deploy.chaos.verdict.linearizability import check_linearizability
 from argosy.deploy.chaos.verdict.options import ChaosTestOptions
 from argosy.deploy.chaos.verdict.traffic.clients import Clients
 from argosy.deploy.chaos.verdict.traffic.keys import Keys
 from tests.scene import scene, virtual_time
-from tests.unit.deploy.chaos.verdict.stores import Store
+from tests.unit.deploy.chaos.verdict.stores import Store, check_writes
 
 
 async def run_clients(store: Store, **options: object) -> FinalReader:

@@ -12,7 +12,7 @@ from aiohttp import web
 
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.verdict.workloads.address import remove_password
-from argosy.deploy.chaos.verdict.workloads.base import Connection, Rejected, Server, parse_value
+from argosy.deploy.chaos.verdict.workloads.base import CannotDelete, Connection, Rejected, Server, parse_value
 from argosy.deploy.chaos.verdict.workloads.catalog import load_workload
 from tests.ports import free_ports
 from tests.programs import require_program
@@ -30,6 +30,16 @@ async def connect(workload: str, port: int = 0) -> Connection:
 
 async def read(connection: Connection, key: str) -> list:
     return sorted(map(parse_value, await connection.read(key)))
+
+
+async def check_deletes(connection: Connection) -> None:
+    await connection.setup("argosy_2")
+    for value in (1, 12):
+        await connection.write("argosy_2", value)
+    await connection.delete("argosy_2", 1)
+    assert await read(connection, "argosy_2") == [12]
+    with pytest.raises(Rejected, match="not there"):
+        await connection.delete("argosy_2", 1)
 
 
 async def check_keeps_values_and_duplicates(connection: Connection) -> None:
@@ -52,6 +62,7 @@ async def test_postgres() -> None:
         line = [f"{programs}/postgres", "-F", "-D", "data", "-h", "127.0.0.1", "-p", str(port), "-k", ""]
         with run_server(folder, line, "ready to accept connections"):
             await check_keeps_values_and_duplicates(connection := await connect("postgres", port))
+            await check_deletes(connection)
             with pytest.raises(Rejected, match="does not exist"):
                 await connection.write("argosy_1", 4)
             await connection.close()
@@ -65,6 +76,7 @@ async def test_etcd(*, monkeypatch: pytest.MonkeyPatch) -> None:
     line = [require_program("etcd"), *urls, f"--listen-peer-urls=http://127.0.0.1:{peer_port}"]
     with server_directory() as folder, run_server(folder, line, "ready to serve client requests"):
         await check_keeps_values_and_duplicates(connection := await connect("etcd", port))
+        await check_deletes(connection)
         await connection.close()
 
 
@@ -95,6 +107,31 @@ async def test_http_rejects_only_on_proof() -> None:
     await runner.cleanup()
     with pytest.raises(Rejected, match="refused"):
         await connection.write("one", 1)
+
+
+@pytest.mark.parametrize(("status", "left"), [(204, None), (405, b"1"), (200, b"1"), (200, b"deleted")])
+@scene(real_time)
+async def test_http_deletes_only_if_a_trial_works(
+    *, status: int, left: bytes | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("argosy.deploy.chaos.verdict.workloads.http.TRIAL_INTERVAL_S", 0)
+    stored = {}
+
+    async def handle(request: web.Request) -> web.Response:
+        if request.method != "GET":
+            stored[request.path] = await request.read() or left
+        found = stored[request.path]
+        return web.Response(body=found, status=status if request.method == "DELETE" else 200 if found else 404)
+
+    (port,), application = free_ports(1), web.Application()
+    application.router.add_route("*", "/{key}", handle)
+    await (runner := web.AppRunner(application)).setup()
+    await web.TCPSite(runner, "127.0.0.1", port).start()
+    await (connection := await connect("http://shop/{key}", port)).write("one", 1)
+    with pytest.raises(CannotDelete) if left else contextlib.nullcontext():
+        await connection.delete("one", 1)
+    assert await read(connection, "one") == ([1] if left else [])
+    await runner.cleanup()
 
 
 @pytest.mark.parametrize("prefix", ["", "async "])
