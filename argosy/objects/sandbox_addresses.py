@@ -22,11 +22,14 @@ def format_message(ips: Sequence[str]) -> str:
     return _PREFIX + ",".join(ips)
 
 
+def read_new_addresses(pod: JsonObject) -> list[str]:
+    """Return the IP addresses of a sandbox whose first containers are still being started, or else none."""
+    message = str((conditions.get(pod, READY_TO_START_CONDITION) or {}).get("message") or "")
+    return message.removeprefix(_PREFIX).split(",") if message.startswith(_PREFIX) else []
+
+
 def read_addresses(pod: JsonObject) -> list[str]:
     """Return the IP addresses of the pod's newest sandbox, even if `status.podIPs` does not show them yet."""
-    message = str((conditions.get(pod, READY_TO_START_CONDITION) or {}).get("message") or "")
-    if message.startswith(_PREFIX):
-        return message.removeprefix(_PREFIX).split(",")
     status = meta.status(pod)
-    found = [item.get("ip") for item in status.get("podIPs") or ()] or [status.get("podIP")]
-    return [str(ip) for ip in found if ip]
+    shown = [item.get("ip") for item in status.get("podIPs") or ()] or [status.get("podIP")]
+    return read_new_addresses(pod) or [str(ip) for ip in shown if ip]

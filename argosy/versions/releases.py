@@ -55,7 +55,7 @@ RELEASE_CHANGES: Final = {
     "AdditionalPropertiesPruning": ReleaseChange("0.6.0"),
     # Earlier clusters like kind's keep a `cluster.json` that their release can read.
     "RecordedLikeKind": ReleaseChange("0.7.0"),
-    # Earlier clusters stored a Corefile with a TTL of 5 seconds, which their next start raises.
+    # Earlier clusters stored a Corefile with a TTL of 5 seconds, which their next start raises unless it was edited.
     "UpstreamDnsTtl": ReleaseChange("0.8.0"),
 }
 

@@ -130,18 +130,18 @@ Timing:
     A failed sync of a pod, such as the creation of a sandbox or container, is tried again. By default, this
     happens after up to 15 s, at first much sooner, or when its ConfigMap or Secret appears. With
     `--upstream-timing`, it happens after 10 to 15 s.
-- area: Delays
+- area: Sandbox addresses
   difference: >-
-    A pod's status shows its IP and `PodReadyToStartContainers`. By default, this happens when its sandbox exists.
-    With `--upstream-timing`, it happens after its first image pulls and `postStart` hooks.
-- area: Delays
+    Until a new pod's status shows its IP, the message of its `PodReadyToStartContainers` condition names the
+    addresses, so that NetworkPolicies and faults apply during its first image pulls and `postStart` hooks.
+- area: Node shutdown
   difference: >-
-    A pod that is deleted or evicted during its `postStart` hook begins to stop. By default, this happens when the
-    hook ends, or after one grace period. With `--upstream-timing`, it happens when the hook ends.
-- area: Delays
+    A node shutdown interrupts an image pull, shortens a grace period that has begun, and waits for a `postStart` hook
+    for at most one grace period.
+- area: Discovery
   difference: >-
-    A second delete shortens the grace period of a pod that is stopping. By default, this happens at once. With
-    `--upstream-timing`, it never happens; its containers keep the first period.
+    If an aggregated API server changes its resources while its APIService stays the same, the garbage collector and
+    quotas notice that within 30 s.
 - area: Delays
   difference: >-
     A node pulls four images at a time by default, and one at a time with `--upstream-timing`. The
@@ -163,11 +163,6 @@ Timing:
   difference: >-
     A node that is not ready gets its `NoExecute` taint. By default, this happens after 1 s. With `--upstream-timing`,
     it happens after `--node-monitor-period` (5 s).
-- area: Delays
-  difference: >-
-    `tolerationSeconds` begins to count. By default, this happens at the taint's `timeAdded`. With
-    `--upstream-timing`, it happens when the controller sees the taint, so again after a restart or a change of
-    leader.
 - area: Periods
   difference: >-
     `cpuManagerReconcilePeriod` and `--namespace-sync-period` have no effect, because every change is handled at once.

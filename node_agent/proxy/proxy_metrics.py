@@ -106,7 +106,7 @@ class ProxyMetrics:
             yield render_family(
                 "gauge", name, "The last time proxy rules were successfully synced", values, IP_FAMILY_LABELS
             )
-            # Upstream has no such metric. `argosy restore` waits for it.
+            # Upstream has no such metric. `argosy restore` and the traffic probe wait for it.
             about = "The highest resource version of the EndpointSlices in the rules"
             yield render_family(
                 "gauge", "argosy_proxy_synced_endpointslice_revision", about, {(): self._synced_revision}

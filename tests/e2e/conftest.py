@@ -28,7 +28,12 @@ from tests.root import ROOT
 
 EXAMPLES = ROOT / "deploy" / "examples"
 PROVIDERS = ROOT / "tests" / "e2e" / "providers"
-NO_NAMESPACE_DELAY = ("--flag", "controllers:--namespace-deletion-delay=0")
+QUICK_CONTROLLERS = (
+    "--flag",
+    "controllers:--namespace-deletion-delay=0",
+    "--flag",
+    "controllers:--discovery-period=1",
+)
 LAST_FILES = ("test_crashes.py", "test_page.py", "test_behaviours.py")
 """These run last on the shared cluster. Crashes then affect no other test, and the 60 pods of `test_behaviours.py`
 end with their nodes, which is much cheaper than deleting each.
@@ -166,7 +171,7 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
     often, because none of those scales pods by them.
     """
     if os.geteuid() != 0:
-        return list(NO_NAMESPACE_DELAY)
+        return list(QUICK_CONTROLLERS)
     marks = [needs_three_members(item) for item in request.session.items if uses_shared_cluster(item)]
     return [
         *("--stores", "3" if any(marks) else "1"),
@@ -181,7 +186,8 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
         *("--flag", "agent:--node-lease-duration-s=12", "--flag", "controllers:--node-monitor-grace-period=12"),
         *("--flag", "controllers:--node-monitor-period=1", "--flag", "controllers:--pod-gc-period=2"),
         *("--flag", "controllers:--node-eviction-rate=1", "--flag", "controllers:--job-pod-failure-backoff=2"),
-        *NO_NAMESPACE_DELAY,
+        *QUICK_CONTROLLERS,
+        *("--flag", "agent:--sync-frequency=1"),
         *("--flag", "apiserver:--apiservice-resync-s=2"),
         *("--flag", "apiserver:--default-not-ready-toleration-seconds=5"),
         *("--flag", "apiserver:--default-unreachable-toleration-seconds=5"),

@@ -30,6 +30,7 @@ def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     """
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.credentials import kubeconfig
+    from argosy.deploy.network import service_rules
 
     async def show() -> None:
         api = bring_up.create_client(layout, config)
@@ -38,6 +39,8 @@ def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
                 await _ensure(api, obj)
             with progress.step("the demo's 3 pods are Ready", to="start the demo"):
                 await bring_up.retry_until_done(lambda: _ready(api), "the demo's pods are not Ready", READY_TIMEOUT_S)
+            for service in (await api.services.list(namespace=DEMO_NAMESPACE)).items:
+                await service_rules.let_proxies_catch_up(api, layout, config, service)
         finally:
             await api.close()
 

@@ -137,6 +137,8 @@ def diagnose_deletion(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
         return in_use
     if (copying := volume_snapshot.find_deletion_blocker(snapshot, obj)) is not None:
         return [copying]
+    if object_kind(obj) == "Pod" and (starting := pod_stop.find_unfinished_start(snapshot, obj)):
+        return [explain_step(snapshot, obj, starting)]
     is_in_grace = object_kind(obj) == "Pod" and is_deleting_on_schedule(snapshot, obj)
     if is_in_grace and (step := pod_stop.find_stop_step(snapshot, obj)):
         return [explain_step(snapshot, obj, step)]

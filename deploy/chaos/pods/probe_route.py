@@ -14,6 +14,7 @@ from argosy.client import Client, Resource
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.pods.selectors import POD_TYPES, SERVICE_TYPES
 from argosy.deploy.linux import cgroups, children
+from argosy.deploy.network import service_rules
 from argosy.deploy.spec.cluster import load_config
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import conditions, meta
@@ -51,10 +52,14 @@ async def find_route(client: Client, layout: Layout, target: str, source: str, n
             source = source or "host"
     else:
         name, _, rest = host.partition(".")
-        spec = meta.spec(await _get(client.services, name, rest.partition(".")[0] or namespace))
+        service = await _get(client.services, name, rest.partition(".")[0] or namespace)
+        spec = meta.spec(service)
         address, ports = spec.get("clusterIP"), [port["port"] for port in spec.get("ports") or ()]
         if port and ports and port not in ports:
             raise FaultError(f"Service {name} has no port {port}; choose from {', '.join(map(str, ports))}")
+        # Otherwise, the probe would report requests as lost that only came before the Service's first rules.
+        if (config := await asyncio.to_thread(load_config, layout)) is not None:
+            await service_rules.let_proxies_catch_up(client, layout, config, service)
     if address in (None, "", "None"):
         raise FaultError(f"{target} has no IP address; probe a running pod or a Service with a ClusterIP")
     usual = {"http": 80, "https": 443}.get(url.scheme)

@@ -7,24 +7,26 @@ controllers have published them, and each node's proxy has written them to the k
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import http.client
-import re
-from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy.base import component_pods
 from argosy.base.well_known import cluster_name_flag
 from argosy.client import Client
-from argosy.control_plane.controllers.common import pod_status, service_pods
+from argosy.control_plane.controllers.common import pod_status
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.crash_safety import node_boots
-from argosy.deploy.linux import netns, time_limits
+from argosy.deploy.linux import time_limits
 from argosy.deploy.network.network import build_topology
-from argosy.deploy.spec import replaced_components
-from argosy.deploy.spec.cluster import LOOPBACK, ClusterConfig
+from argosy.deploy.network.service_rules import (
+    POLL_S,
+    fetch_slice_revision,
+    fetch_synced_revision,
+    find_stale_services,
+    has_observable_proxy,
+    select_pods,
+)
+from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import endpoint_slice, meta, times
 from argosy.objects.errors import ApiError
@@ -34,11 +36,7 @@ TIMEOUT_S: Final = 60.0
 """Several times the duration of a Lease, which the controllers wait out if etcd is external."""
 POD_READY_TIMEOUT_S: Final = 30.0
 FAILOVER_TIMEOUT_S: Final = 15.0
-POLL_S: Final = 0.1
-PROXY_METRICS_PORT: Final = 10249
 _SLICE_MANAGER: Final = "endpointslice-controller.k8s.io"
-_PROXIED_SLICES: Final = f"{endpoint_slice.SERVICE_NAME_LABEL},!service.kubernetes.io/headless"
-_SYNCED_REVISION: Final = re.compile(rb"^argosy_proxy_synced_endpointslice_revision (\S+)$", re.MULTILINE)
 
 
 async def wait_for_services(
@@ -69,9 +67,8 @@ async def wait_for_services(
             # A webhook may reject this change, and the administrator then needs a running cluster to delete it.
             own = {ip for item in build_topology(layout, config).control_planes for ip in item.ips}
             await wait_until_empty(partial(_find_former_api_servers, api, own), FAILOVER_TIMEOUT_S)
-        if _has_observable_proxy(layout, config):
-            slices = (await api.endpointslices.list(namespace="", labels=_PROXIED_SLICES)).items
-            revision = max((int(meta.resource_version(item)) for item in slices), default=0)
+        if has_observable_proxy(layout, config):
+            revision = await fetch_slice_revision(api)
             places = build_topology(layout, config).nodes
             namespaces = {name: places[name].namespace for name in nodes}
             behind = partial(asyncio.to_thread, _find_lagging_proxies, namespaces, revision)
@@ -106,7 +103,7 @@ async def _find_former_api_servers(api: Client, own: set[str]) -> list[str]:
 async def _find_returning_pods(api: Client, since: float) -> list[str]:
     services, pods = await _list_services_and_pods(api)
     return sorted(
-        {meta.key(pod) for _, selected in _select(services, pods) for pod in selected if is_returning(pod, since)}
+        {meta.key(pod) for _, selected in select_pods(services, pods) for pod in selected if is_returning(pod, since)}
     )
 
 
@@ -144,79 +141,10 @@ class _EndpointCheck:
         return sorted(self._stale)
 
 
-def find_stale_services(
-    services: Iterable[JsonObject],
-    pods: Iterable[JsonObject],
-    slices: Iterable[JsonObject],
-    endpoints: Iterable[JsonObject],
-) -> Iterator[str]:
-    """Yield the Services that list an address that its pod no longer has, or whose slices lack a Ready pod."""
-    listed: dict[str, set[tuple[str, str]]] = defaultdict(set)
-    ready: dict[str, set[str]] = defaultdict(set)
-    for item in slices:
-        for entry in item.get("endpoints") or ():
-            name = (entry.get("targetRef") or {}).get("name", "")
-            listed[endpoint_slice.service_key(item)].update((name, address) for address in entry["addresses"])
-            if endpoint_slice.is_ready(entry):
-                ready[endpoint_slice.service_key(item)].add(name)
-    for item in endpoints:
-        for entry in (entry for subset in item.get("subsets") or () for entry in subset.get("addresses") or ()):
-            if name := (entry.get("targetRef") or {}).get("name"):
-                listed[meta.key(item)].add((name, entry["ip"]))
-    for service, selected in _select(services, pods):
-        actual = {(meta.name(pod), address) for pod in selected for address in service_pods.pod_ips(pod)}
-        expected = {meta.name(pod) for pod in selected if _should_get_traffic(service, pod)}
-        if listed[meta.key(service)] - actual or expected - ready[meta.key(service)]:
-            yield meta.key(service)
-
-
-def _should_get_traffic(service: JsonObject, pod: JsonObject) -> bool:
-    return (
-        pod_status.is_ready(pod)
-        and service_pods.should_be_endpoint(pod, include_terminating=False)
-        and any(service_pods.pod_ip_of_family(pod, family) for family in service_pods.ip_families(service))
-    )
-
-
 async def _list_services_and_pods(api: Client) -> tuple[list[JsonObject], list[JsonObject]]:
     services, pods = await asyncio.gather(api.services.list(namespace=""), api.pods.list(namespace=""))
     return list(services.items), list(pods.items)
 
 
-def _select(
-    services: Iterable[JsonObject], pods: Iterable[JsonObject]
-) -> Iterator[tuple[JsonObject, list[JsonObject]]]:
-    """Yield each Service whose endpoints the controllers maintain, with the pods that it selects."""
-    by_label: dict[str, list[JsonObject]] = defaultdict(list)
-    for pod in pods:
-        for key, value in meta.labels(pod).items():
-            by_label[f"{meta.namespace(pod)}/{key}={value}"].append(pod)
-    for service in services:
-        if (pairs := service_pods.selector_pairs(service)) and not meta.is_deleting(service):
-            fewest = min((by_label[pair] for pair in pairs), key=len)
-            yield service, [pod for pod in fewest if service_pods.selects_pod(service, pod)]
-
-
-def _has_observable_proxy(layout: Layout, config: ClusterConfig) -> bool:
-    """Return whether the built-in proxy implements Services, and serves its metrics at the usual address."""
-    replaced = component_pods.list_replaced(replaced_components.load_states(layout))
-    is_moved = any(flag.startswith("--metrics-bind-address") for flag in config.flags.get("proxy", ()))
-    return config.proxy_mode != "none" and component_pods.PROXY_NAME not in replaced and not is_moved
-
-
 def _find_lagging_proxies(namespaces: dict[str, str], revision: int) -> list[str]:
-    return [name for name, path in namespaces.items() if _fetch_synced_revision(path) < revision]
-
-
-def _fetch_synced_revision(namespace: str) -> float:
-    """Return the newest EndpointSlice revision in a node's rules, or 0 if its proxy does not respond."""
-
-    def fetch() -> bytes:
-        with contextlib.closing(http.client.HTTPConnection(LOOPBACK, PROXY_METRICS_PORT, timeout=5.0)) as connection:
-            connection.request("GET", "/metrics")
-            return connection.getresponse().read()
-
-    with contextlib.suppress(OSError, http.client.HTTPException):
-        if found := _SYNCED_REVISION.search(netns.run_in_namespace(namespace, fetch)):
-            return float(found[1])
-    return 0.0
+    return [name for name, path in namespaces.items() if fetch_synced_revision(path) < revision]

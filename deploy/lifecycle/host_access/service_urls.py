@@ -16,7 +16,7 @@ from argosy.base.ip_families import format_url_host, ip_family, join_host_port
 from argosy.base.well_known import cluster_name_flag
 from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up
-from argosy.deploy.network import machine_link
+from argosy.deploy.network import machine_link, service_rules
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, address_in_family, control_plane_ip
 from argosy.deploy.spec.port_mapping import PortMapping
@@ -87,6 +87,7 @@ async def find_urls(
         service = await _get(api, "services", rest, namespace) if kind != "ingress" else None
         ingress = await _get(api, "ingresses", rest, namespace) if kind != "service" and service is None else None
         if service is not None:
+            await service_rules.let_proxies_catch_up(api, layout, config, service)
             ready = await _ready(api, namespace, [rest])
             access = HostAccess(config, _reaches(layout, config), await _nodes(api, config))
             return urls_for_service(service, ready, access, https=https)

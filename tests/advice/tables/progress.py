@@ -49,6 +49,11 @@ USES_LOCK = f"volumeMounts: [{{name: data, mountPath: /data}}], {IS_UP}"
 SERVE = "httpd -f -p 8080"
 POLL = "until wget -qO- 127.0.0.1:8080/etc/passwd; do sleep 1; done"
 AWAIT_SERVER = f"lifecycle: {{postStart: {{exec: {{command: [sh, -c, '{POLL}']}}}}}}"
+DROP_STUCK_PODS = [
+    f"kubectl rollout status {WEB} --timeout=120s",
+    "kubectl delete pods --field-selector status.phase=Pending --force --grace-period=0",
+]
+"""A replaced pod stays for as long as its postStart hook runs."""
 SERVER = {"name": "server", "image": IMAGE, "command": ["sh", "-c", SERVE], "ports": [{"containerPort": 8080}]}
 
 
@@ -86,12 +91,12 @@ def held_by_old_pod(name: str, spec: str, container: str, script: str, cause: st
 def slow_stop(name: str, container: str, script: str, cause: str, advice: str, edit: dict) -> Scenario:
     """Return a scenario for a pod that uses up its grace period. Its successor must stop well within that."""
     pods = template("terminationGracePeriodSeconds: 900", container, script)
-    ready = "kubectl rollout status statefulset/web --timeout=90s"
+    delete, ready = "kubectl delete pod/web-0", "kubectl rollout status statefulset/web --timeout=90s"
     return Scenario(
         name, "pod_stop._suspect",
         [workload("StatefulSet", pods=pods), ready, "kubectl delete pod/web-0 --wait=false"], "pod/web-0",
         cause, advice, edit=edit, needs_containers=True,
-        then=["kubectl delete pod/web-0 --grace-period=1", ready, "kubectl delete pod/web-0 --timeout=90s", ready],
+        then=[f"{delete} --force --grace-period=0", ready, f"{delete} --timeout=90s", ready],
     )  # fmt: skip
 
 
@@ -175,7 +180,16 @@ SCENARIOS = [
         "hook-never-ends", "pod_start.find_container_step pod_start._post_start_step",
         [deployment(container="lifecycle: {postStart: {exec: {command: [sleep, '900']}}}")], WEB,
         "the postStart hook of container app", "make the hook end",
-        edit=in_template(container="lifecycle: null"), needs_containers=True,
+        edit=in_template(container="lifecycle: null"), then=DROP_STUCK_PODS, needs_containers=True,
+    ),
+    Scenario(
+        "deleted-during-hook", "pod_stop.find_unfinished_start",
+        [
+            pod(container="lifecycle: {postStart: {exec: {command: [sleep, '900']}}}"),
+            "until kubectl get events --field-selector reason=Started | grep -q web; do sleep 1; done",
+            DELETE_POD,
+        ],
+        "pod/web", "the postStart hook of container app", "remove only the Pod object", needs_containers=True,
     ),
     Scenario(
         "hook-waits-for-later-container", "suspects.find_awaited",
@@ -183,7 +197,7 @@ SCENARIOS = [
         edit=in_pods(
             containers=[{"name": "server", "$patch": "delete"}], initContainers=[SERVER | {"restartPolicy": "Always"}]
         ),
-        needs_containers=True,
+        then=DROP_STUCK_PODS, needs_containers=True,
     ),
     Scenario(
         "server-as-init-container", "container._suspect_endless_init", [with_server("initContainers")], WEB,

@@ -151,6 +151,9 @@ def test_server_side_apply_tracks_field_ownership(defined: Cluster) -> None:
 
 
 def test_deletion_cascades(defined: Cluster, tmp_path: Path) -> None:
+    # A foreground deletion ends only once the garbage collector has discovered the CRD.
+    defined.kubectl("apply", "-f", "-", stdin=build_crontab_json())
+    defined.delete("e2ect", "tab", "-n", NAMESPACE, "--cascade=foreground")
     defined.kubectl("apply", "-f", "-", stdin=build_crontab_json())
     owner = defined.get("e2ect", "tab", "-n", NAMESPACE)
     reference = {

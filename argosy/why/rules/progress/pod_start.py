@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.objects import conditions, meta, storage
+from argosy.objects import conditions, meta, sandbox_addresses, storage
 from argosy.objects.types import JsonObject
 from argosy.why.rules.container import ContainerDiagnoser, build_container_diagnosers, get_container_state
 from argosy.why.rules.inference import suspects
@@ -66,7 +66,9 @@ def find_start_step(snapshot: Snapshot, pod: JsonObject) -> Step:
     states = [f"{each.display_name}: {each.describe_state()}" for each in containers if each.status]
     if not states:
         return Step(f"the kubelet on {node_name} to accept it", since_s, next_step)
-    if (conditions.get(pod, "PodReadyToStartContainers") or {}).get("status") == "False":
+    is_unready = (conditions.get(pod, "PodReadyToStartContainers") or {}).get("status") == "False"
+    # Before Kubernetes 1.36, that condition stays False until the first pulls and hooks have ended.
+    if is_unready and not sandbox_addresses.read_new_addresses(pod):
         claims = storage.pod_pvc_names(pod)
         facts = [f"this depends on PVC {format_list(claims)}" if claims else "", *states]
         return Step(f"{node_name} to set up its volumes and its network", since_s, next_step, facts)

@@ -10,6 +10,7 @@ from argosy.objects.types import JsonObject
 from argosy.why.rules.container import ContainerDiagnoser, build_container_diagnosers, get_container_state
 from argosy.why.rules.inference.suspects import SHELLS
 from argosy.why.rules.phrases import Suspicion, format_list, kubectl_command
+from argosy.why.rules.progress import pod_start
 from argosy.why.rules.progress.step import Step
 from argosy.why.snapshot import Snapshot, to_unix_seconds
 
@@ -41,6 +42,18 @@ def find_stop_step(snapshot: Snapshot, pod: JsonObject) -> Step | None:
     next_step = "wait for the grace period to end", kubectl_command(snapshot, "get", pod, "--watch")
     goal = f"container {format_list(each.name for each in running)} to exit"
     return Step(goal, deletion_s(pod), next_step, [*facts, *running[0].log_lines()], suspicions)
+
+
+def find_unfinished_start(snapshot: Snapshot, pod: JsonObject) -> Step | None:
+    """Return the image pull or postStart hook that keeps a deleted pod from stopping, if an Event shows one."""
+    if meta.status(pod).get("phase") != "Pending" or snapshot.events_for(pod, "Killing", "FailedKillPod"):
+        return None
+    if (step := pod_start.find_container_step(snapshot, pod)) is None:
+        return None
+    fact = "the kubelet finishes starting a pod before it stops it, and the grace period begins only then"
+    advice = "wait, or remove only the Pod object, which leaves its containers to the kubelet"
+    command = kubectl_command(snapshot, "delete", pod, "--force", "--grace-period=0")
+    return Step(step.goal, step.since_s, (advice, command), [fact, *step.facts])
 
 
 def _suspect(container: ContainerDiagnoser, waited_s: float) -> list[Suspicion]:

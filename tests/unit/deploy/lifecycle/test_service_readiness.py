@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.deploy.lifecycle.backup.service_readiness import find_stale_services, is_returning
+from argosy.deploy.lifecycle.backup.service_readiness import is_returning
+from argosy.deploy.network.service_rules import find_stale_services, is_changing
 from argosy.objects.times import rfc3339
 
 WEB = {"name": "web", "namespace": "default"}
@@ -52,3 +53,10 @@ def test_only_pods_that_were_ready_and_can_start_are_awaited() -> None:
     assert not is_returning(pod(True, 1001), since=1000.5)
     no_image = [{"state": {"waiting": {"reason": "ImagePullBackOff"}}}]
     assert not is_returning(pod(False, 1001, containerStatuses=no_image), since=1000.5)
+
+
+def test_a_service_is_changing_while_its_pods_come_and_go() -> None:
+    listed = [endpoint_slice("10.244.0.2")]
+    leaving = pod() | {"metadata": pod()["metadata"] | {"deletionTimestamp": rfc3339(0)}}
+    assert not is_changing(SERVICE, [pod()], listed) and not is_changing(SERVICE, [pod()], [])
+    assert all(is_changing(SERVICE, pods, listed) for pods in ([pod(ready=False)], [leaving], []))

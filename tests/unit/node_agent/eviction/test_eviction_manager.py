@@ -159,12 +159,14 @@ async def test_eviction_grace_period_is_capped_by_threshold_and_pod_spec(
 @scene(run_on_node)
 async def test_slowly_terminating_pod_is_evicted_in_its_turn(world: World) -> None:
     """Otherwise the other pods would be evicted one by one while it still holds the scarce resource."""
-    world.api.put("pods", make_pod("slow", terminationGracePeriodSeconds=900, annotations=IGNORES_SIGTERM))
+    world.api.put("pods", make_pod("slow", terminationGracePeriodSeconds=120, annotations=IGNORES_SIGTERM))
     world.api.put("pods", make_pod("other", priority=10))
     await world.wait_for_ready("default/slow")
-    await world.delete("slow", 900)
+    await world.delete("slow", 120)
     facts(world).levels = {MEMORY_SIGNAL: SignalLevel(50 * MIB, GIB)}
-    await world.wait_until(lambda: world.pod("default/slow") is None, limit_s=15)
+    await asyncio.sleep(115)
+    assert len(world.events("Evicted")) == 1
+    assert world.pod("default/slow") is not None, "as upstream, an eviction does not shorten its grace period"
     assert world.status("default/other")["phase"] == "Running"
 
 

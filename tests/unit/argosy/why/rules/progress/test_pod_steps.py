@@ -42,6 +42,15 @@ def test_running_hook_is_shown_with_its_age_log_and_events_but_as_no_cause() -> 
     assert "sesame" not in text and "wait" not in explanation.findings[0].advice
 
 
+def test_deleted_pod_waits_for_its_hook_however_long_ago_its_grace_period_would_have_ended() -> None:
+    stuck = hooked_pod("sleep 900")
+    stuck["metadata"] |= {"deletionTimestamp": timestamp_ago(100), "deletionGracePeriodSeconds": 30}
+    (finding,) = explain_first(stuck, progress(stuck, "Started", 200)).findings
+    assert "postStart hook" in finding.cause and "--force" in finding.command
+    (finding,) = explain_first(stuck, progress(stuck, "Started", 200), progress(stuck, "Killing", 90)).findings
+    assert "has not confirmed" in finding.cause
+
+
 def test_hook_that_names_localhost_may_wait_for_a_later_container() -> None:
     stuck = hooked_pod("until nc -z 127.0.0.1 80; do sleep 1; done")
     (finding,) = explain_first(stuck, progress(stuck, "Started", 40)).findings
