@@ -37,6 +37,17 @@ def describe_loss(pod: JsonObject) -> str:
     return f"pod {meta.key(pod)} with the data in its emptyDir {', '.join(names)}" if names else ""
 
 
+def describe_reboot_loss(pod: JsonObject) -> str:
+    """Return what a reboot of the pod's node without a drain would destroy, or an empty string."""
+    if not describe_loss(pod):
+        return ""
+    if meta.controller_of(pod) is None and meta.spec(pod).get("restartPolicy") != "Always":
+        return f"pod {meta.key(pod)}, which is neither restarted nor replaced"
+    volumes = meta.spec(pod).get("volumes") or ()
+    names = [volume["name"] for volume in volumes if (volume.get("emptyDir") or {}).get("medium")]
+    return f"the data of pod {meta.key(pod)} in its emptyDir {', '.join(names)}, which is in memory" if names else ""
+
+
 async def evict_pod(api: Client, pod: JsonObject) -> str:
     """Evict a pod. Return why the eviction was rejected, or an empty string."""
     eviction: JsonObject = {

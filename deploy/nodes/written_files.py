@@ -24,6 +24,11 @@ SYSTEM_DIRS: Final = frozenset(
 )
 """The directories with a node's own configuration and state. A pod's emptyDir volumes are judged with the pod."""
 
+MEMORY_DIR: Final = "/tmp"  # noqa: S108
+"""The directory whose files a node loses when it reboots."""
+_RUNTIME_FILE_PREFIX: Final = f"{MEMORY_DIR}/runc-process"
+"""containerd's shim keeps such a file while it starts a command in a container, as for a probe."""
+
 
 class WrittenFiles:
     """The written files of one node. All paths are those that the node sees. The methods raise OSError."""
@@ -44,7 +49,7 @@ class WrittenFiles:
         for path, first in spec.get("covers", ()):
             self._layers[path] = boot.cover_dir(writes, path) + ("/upper" if first else "")
         if pid:
-            self._layers["/tmp"] = f"/proc/{pid}/root/tmp"  # noqa: S108
+            self._layers[MEMORY_DIR] = f"/proc/{pid}/root{MEMORY_DIR}"
         self._own = {*SYSTEM_DIRS, *spec.get("files", ()), *(target for _, target, _ in spec.get("binds", ()))}
 
     def list_entries(self, directory: str) -> list[str]:
@@ -73,7 +78,7 @@ def _walk(path: str, host_path: str, skipped: Collection[str]) -> Iterator[str]:
     pending = [(path, host_path)]
     while pending:
         path, host_path = pending.pop()
-        if path in skipped or path.endswith("/__pycache__"):
+        if path in skipped or path.endswith("/__pycache__") or path.startswith(_RUNTIME_FILE_PREFIX):
             continue
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             found = os.lstat(host_path)

@@ -35,7 +35,8 @@ def upgrade(
         bool, typer.Option("--force", help="Skip the drains, and reboot nodes with their pods.")
     ] = False,
     accept_loss: Annotated[
-        bool, typer.Option("--accept-loss", help="Delete pods without a controller, and emptyDir volumes.")
+        bool,
+        typer.Option("--accept-loss", help="Delete pods without a controller, emptyDir volumes and nodes' /tmp."),
     ] = False,
     wait: WaitOption = "",
 ) -> None:
@@ -115,7 +116,7 @@ async def _check_losses(layout: Layout, config: ClusterConfig, drain: Drain, *, 
     from argosy.deploy.lifecycle.version_upgrade import nodes
 
     async with bring_up.create_client(layout, config) as api:
-        losses = await nodes.find_losses(api, config, drains=not force)
+        losses = await nodes.find_losses(api, layout, config, drains=not force)
     node_losses.check_accepted("the upgrade", losses, is_accepted=drain.accept_loss)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
 from argosy.base.errors import UserError, describe_error
@@ -39,27 +39,47 @@ def build_undo(node: JsonObject) -> JsonObject:
 
 async def patch_node(api: Client, name: str, patch: JsonObject, timeout_s: float) -> None:
     """Apply `CORDON` or its undo to a node, unless it is gone. Retry until the timeout. Raises CordonError."""
+    is_cordon = bool(patch["spec"]["unschedulable"])
+    goal = f"{'cordon' if is_cordon else 'uncordon'} node {name}"
+    await _retry(api, lambda: api.nodes.patch(name, patch), goal, "" if is_cordon else name, timeout_s)
+
+
+async def await_status_updates(api: Client, name: str, timeout_s: float) -> None:
+    """Wait until admission accepts a drained node's status, which its kubelet has to report. Raises CordonError."""
+
+    async def attempt() -> None:
+        try:
+            await api.nodes.patch(name, {}, subresource="status", dry_run=True)
+        except ApiError as error:
+            if error.code >= 500:  # A policy that denies this to an administrator may allow it to the kubelet.
+                raise
+
+    await _retry(api, attempt, f"update the status of node {name}", name, timeout_s)
+
+
+async def _retry(
+    api: Client, attempt: Callable[[], Awaitable[object]], goal: str, host: str, timeout_s: float
+) -> None:
+    """Repeat a change to a Node. If it needs a webhook whose pod has no node, bind that pod to `host`, if given."""
     loop = asyncio.get_running_loop()
-    deadline_s, is_cordon = loop.time() + timeout_s, bool(patch["spec"]["unschedulable"])
-    restarted: set[str] = set()
+    deadline_s, placed = loop.time() + timeout_s, set[str]()
     while True:
         try:
-            await api.nodes.patch(name, patch)
+            await attempt()
         except ApiError as error:
-            if error.code == 404:
-                return
             problem = error
         else:
+            return
+        if problem.code == 404:
             return
         configuration, service = await _find_webhook(api, problem.message)
         if (problem.code < 500 and problem.code not in (409, 429)) or loop.time() >= deadline_s:
             advice = (
                 f". Make that webhook serve, or set its failurePolicy to Ignore with `kubectl edit {configuration}`"
             )
-            verb = "cordon" if is_cordon else "uncordon"
-            raise CordonError(f"cannot {verb} node {name}: {problem.message}{advice if configuration else ''}")
-        if service and not is_cordon and configuration not in restarted and await _bind_pod(api, service, name):
-            restarted.add(configuration)
+            raise CordonError(f"cannot {goal}: {problem.message}{advice if configuration else ''}")
+        if service and host and configuration not in placed and await _bind_pod(api, service, host):
+            placed.add(configuration)
         await asyncio.sleep(RETRY_S)
 
 

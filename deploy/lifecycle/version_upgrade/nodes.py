@@ -13,7 +13,8 @@ from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up, cluster_nodes
 from argosy.deploy.lifecycle.node_drain import cordon, drain
 from argosy.deploy.linux import children
-from argosy.deploy.nodes.evictions import describe_loss
+from argosy.deploy.nodes.evictions import describe_loss, describe_reboot_loss
+from argosy.deploy.nodes.written_files import MEMORY_DIR, WrittenFiles
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -47,13 +48,16 @@ async def list_pending_nodes(api: Client, config: ClusterConfig) -> list[str]:
     return list(dict.fromkeys([*begun, *(item.name for item in waiting if item.name in config.former_version_nodes)]))
 
 
-async def find_losses(api: Client, config: ClusterConfig, *, drains: bool) -> list[str]:
-    """Return what upgrading the remaining nodes would destroy, with or without `drains`. Raises ApiError."""
-    names = {node.name for node in config.nodes if node.should_run and node.name in config.former_version_nodes}
+async def find_losses(api: Client, layout: Layout, config: ClusterConfig, *, drains: bool) -> list[str]:
+    """Return what upgrading the nodes would destroy, with or without `drains`. Raises ApiError or OSError."""
+    names = [node.name for node in config.nodes if node.should_run and node.name in config.former_version_nodes]
     pods = [pod for pod in (await api.pods.list(namespace="")).items if meta.spec(pod).get("nodeName") in names]
-    if not drains:  # After a reboot, containers start again unless their policy forbids it.
-        pods = [pod for pod in pods if not meta.controller_of(pod) and meta.spec(pod)["restartPolicy"] != "Always"]
-    return list(filter(None, map(describe_loss, pods)))
+    found = list(filter(None, map(describe_loss if drains else describe_reboot_loss, pods)))
+    pids = cluster_nodes.running_pids(layout)
+    for name in names:
+        if path := next(WrittenFiles(layout, name, pids.get(name, 0)).list_files(MEMORY_DIR), ""):
+            found.append(f"the files in {MEMORY_DIR} of node {name}, which is in memory, such as {path}")
+    return found
 
 
 async def begin_node(api: Client, name: str, timeout_s: float) -> JsonObject:
@@ -84,6 +88,7 @@ async def drain_node(api: Client, name: str, settings: drain.Drain) -> None:
         if not bring_up.is_ready(await api.nodes.get(name)):
             raise drain.DrainError(f"{name} is not Ready, so it cannot be drained")
         await drain.evict_pods(api, name, settings)
+        await cordon.await_status_updates(api, name, settings.timeout_s)
 
 
 async def reboot_node(api: Client, layout: Layout, config: ClusterConfig, name: str) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from argosy.deploy.nodes.evictions import describe_loss
+from argosy.deploy.nodes.evictions import describe_loss, describe_reboot_loss
 
 
 @pytest.mark.parametrize(
@@ -22,3 +22,13 @@ def test_a_loss_is_an_unfinished_pod_without_a_controller_or_with_an_empty_dir(
     about = {"name": "p", "namespace": "shop", "ownerReferences": [{"kind": owner, "controller": True}] * bool(owner)}
     pod = {"metadata": about, "spec": {"volumes": [{"name": "v", source: {}}]}, "status": {"phase": phase}}
     assert describe_loss(pod) == said
+
+
+@pytest.mark.parametrize(
+    ("policy", "medium", "said"),
+    [("Always", "", ""), ("Never", "", "nor replaced"), ("Always", "Memory", "in memory")],
+)
+def test_a_reboot_loses_only_memory_and_pods_that_do_not_restart(policy: str, medium: str, said: str) -> None:
+    spec = {"restartPolicy": policy, "volumes": [{"name": "v", "emptyDir": {"medium": medium}}]}
+    loss = describe_reboot_loss({"metadata": {"name": "p", "namespace": "shop"}, "spec": spec})
+    assert " ".join(loss.split()[-2:]) == said
