@@ -10,8 +10,6 @@ Objects are plain dictionaries, as in a manifest. Each name is imported on first
 PYTEST_DONT_REWRITE: a program may import this module before pytest can rewrite assertions, and it has none.
 """
 
-# This installs the finder for former module names even if argosy.pth was not run, as with `python -S`.
-from argosy import former_names as former_names
 from argosy.base import lazy_names as _lazy_names
 
 TYPE_CHECKING = False  # The typing module is slow to import.

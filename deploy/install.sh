@@ -35,7 +35,7 @@ create_environment() {
 # Installs one of the extras in pyproject.toml. Further arguments are the extras that include it.
 install_extra() {
   local inputs extra
-  inputs=$(cat pyproject.toml $lock argosy/argosy.pth | cksum)
+  inputs=$(cat pyproject.toml $lock | cksum)
   for extra in "$@"; do
     [ "$(cat ".venv/.installed-$extra" 2>/dev/null)" = "$inputs" ] && return
   done
@@ -48,8 +48,9 @@ install_extra() {
     echo "The installation failed. If you changed a requirement in pyproject.toml, run 'make lock'." >&2
     exit 1
   }
-  # An editable installation neither copies the .pth file nor compiles the sources.
-  install -m 644 argosy/argosy.pth .venv/lib/python3*/site-packages/
+  # The make of 0.7.0 copied this file, so no uninstall removes it, and it would import a module that is gone.
+  rm -f .venv/lib/python3*/site-packages/argosy.pth
+  # An editable installation does not compile the sources.
   .venv/bin/python -m compileall -q argosy control_plane deploy etcd node_agent
   echo "$inputs" >".venv/.installed-$1"
 }

@@ -8,18 +8,13 @@ if TYPE_CHECKING:
 
 
 def install_lazy_attributes(module_name: str, sources: "Mapping[str, str]") -> None:
-    """Give a module the attributes in `sources`, which maps each name to the module that defines it.
-
-    A source is `module`, or `module:attribute` if the attribute has another name there.
-    """
+    """Give a module the attributes in `sources`, which maps each name to the module that defines it."""
     namespace = vars(sys.modules[module_name])
 
     def load(name: str) -> object:
         if name not in sources:
             raise AttributeError(f"module {module_name!r} has no attribute {name!r}")
-        source, _, attribute = sources[name].partition(":")
-        attribute = attribute or name
-        namespace[name] = getattr(__import__(source, fromlist=[attribute]), attribute)
+        namespace[name] = getattr(__import__(sources[name], fromlist=[name]), name)
         return namespace[name]
 
     namespace["__getattr__"] = load

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 
 import orjson
 
-from argosy.base import lazy_names, well_known
+from argosy.base import well_known
 from argosy.base.ip_families import join_host_port
 from argosy.objects import errors
 from argosy.sdk.config.search import KubeconfigSource, resolve_source
@@ -108,7 +108,3 @@ def socket_access(config: ServerConfig) -> ClusterAccess | None:
         return None
     tls = Tls(config.ca, user.certificate, user.key, config.server_name or "localhost")
     return ClusterAccess([f"unix:{socket}" for socket in sockets], tls, user.token) if sockets else None
-
-
-# 0.3.0 defined this function here.
-lazy_names.install_lazy_attributes(__name__, {"client": "argosy.client:_connect"})

@@ -15,7 +15,6 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from argosy import logs
-from argosy.base import lazy_names
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message
@@ -276,7 +275,3 @@ async def wait_ready(channel: Channel, method: str, request: bytes, *, timeout_s
             if loop.time() >= deadline:
                 raise
             await asyncio.sleep(0.02)
-
-
-# Release 0.3.0 defined this class here, so it must stay importable.
-lazy_names.install_lazy_attributes(__name__, {"GrpcNetwork": "argosy.wire.grpc_network"})

@@ -41,8 +41,7 @@ PAGE_HEADER = """\
 # Python API
 
 This page defines Argosy's public Python API: a name is public if it is listed here. Everything else is internal and
-can change. Imports that earlier guides and examples showed keep working, but the contents of other former modules are
-not kept: see [Compatibility](compatibility.md). `make docs` generates the page from the code.
+can change: see [Compatibility](compatibility.md). `make docs` generates the page from the code.
 """
 SYNC_TYPES = {
     "AsyncGenerator": "SyncStream",

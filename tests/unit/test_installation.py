@@ -70,7 +70,7 @@ def checkout(tmp_path: Path) -> Path:
     """Return a copy of the installation's files, with a virtual environment whose programs only print their calls."""
     for directory in ("deploy", "argosy", ".venv/bin", ".venv/lib/python3/site-packages"):
         (tmp_path / directory).mkdir(parents=True)
-    for name in ("Makefile", "deploy/install.sh", "pyproject.toml", "requirements.lock", "argosy/argosy.pth"):
+    for name in ("Makefile", "deploy/install.sh", "pyproject.toml", "requirements.lock"):
         shutil.copy(ROOT / name, tmp_path / name)
     for name in ("pip", "uv", "python", "argosy", "apt-get", "pytest", "ruff", "mypy", "lint-imports"):
         write_program(tmp_path, name, f'echo "ran {name} $*"')

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.former_names import MOVED
 from tests.root import ROOT
 
 FILE = re.compile(r"(?<![\w./:-])((?:argosy|control_plane|deploy|etcd|node_agent|tests)/[\w./-]+\.(?:py|sh))\b")
@@ -38,8 +37,6 @@ def test_paths_and_modules_named_in_prose_exist(names: re.Pattern[str], is_there
         (file, name) for file, text in texts("*.md", "*.py", "*.toml", "Makefile") for name in names.findall(text)
     ]
     assert len(found) > 100
-    aliases = [(ROOT / "argosy/former_names.py", name.removeprefix("argosy.")) for name in MOVED]
-    found = [each for each in found if each not in aliases]
     assert not [f"{file.relative_to(ROOT)}: {name}" for file, name in found if not is_there(name)]
 
 

@@ -216,7 +216,7 @@ def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk:
     (packages,) = sdk.parent.glob("lib/python*/site-packages")
     own = {path.name for path in packages.iterdir() if not path.is_symlink() and path.name != "__pycache__"}
     version = wheel.name.split("-")[1]
-    assert own == {"argosy", "argosy.pth", f"argosy-{version}.dist-info"}
+    assert own == {"argosy", f"argosy-{version}.dist-info"}
 
 
 def test_installed_package_copies_out_the_examples(sdk: Path, checkout: Path, tmp_path: Path) -> None:
