@@ -414,7 +414,7 @@ def test_a_machine_leaves_and_nothing_of_the_node_is_left(joined: JoinSite, web:
         assert machine.read_sysctls() == settings
         assert not cleanup.has_any_remains(machine.layout)
     joined.cluster.wait("node/first", "condition=Ready=Unknown")
-    joined.server.argosy("node", "remove", "first")
+    joined.server.argosy("node", "remove", "first", "--accept-loss")  # Earlier tests may have left pods there.
     assert "first" not in node_names(joined)
 
 
