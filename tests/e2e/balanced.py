@@ -75,7 +75,8 @@ def argosy(directory: Path, kubectl: str = "kubectl") -> Iterator[BalancedCluste
         )
 
     try:
-        backend.argosy("up", "--api-only", "--hollow-nodes", "0", "--port", str(free_ports(1)[0]), timeout_s=180)
+        flags = ("--hollow-nodes", "0", "--flag", "controllers:--discovery-period=0.5")
+        backend.argosy("up", "--api-only", *flags, "--port", str(free_ports(1)[0]), timeout_s=180)
         backend.ask(create_administrator)
         account = service_accounts.kubeconfig_for(backend, backend.kubeconfig, "kube-system/admin")
         token = find_server(account, "", {}).user.token

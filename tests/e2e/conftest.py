@@ -29,10 +29,8 @@ from tests.root import ROOT
 EXAMPLES = ROOT / "deploy" / "examples"
 PROVIDERS = ROOT / "tests" / "e2e" / "providers"
 QUICK_CONTROLLERS = (
-    "--flag",
-    "controllers:--namespace-deletion-delay=0",
-    "--flag",
-    "controllers:--discovery-period=1",
+    *("--flag", "controllers:--namespace-deletion-delay=0"),
+    *("--flag", "controllers:--discovery-period=1"),
 )
 LAST_FILES = ("test_crashes.py", "test_page.py", "test_behaviours.py")
 """These run last on the shared cluster. Crashes then affect no other test, and the 60 pods of `test_behaviours.py`

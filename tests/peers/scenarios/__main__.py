@@ -1,5 +1,7 @@
 """`python -m tests.peers.scenarios PROGRAMS` runs users' scenarios on a real Kubernetes cluster and on Argosy.
 
+Argosy runs with its default timing, so no step may depend on the length of a period.
+
 After each step it compares objects and Events, and checks the cause that `argosy why` names. It needs root. The exit
 code is 1 if a cause is wrong, or if there is a difference that known.yaml does not list.
 

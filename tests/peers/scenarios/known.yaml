@@ -16,3 +16,5 @@ crun mounts masked files in `/proc` read-only:
 - '-crun \S+ note mounts \./proc/\w+\[\] = "- ro" \| "tmpfs rw"'
 The symlink to a ServiceAccount token:
 - ' note files \./mnt/projected/t\[\] = "symbolic link 777 1000:2000" \| "symbolic link 777 0:2000"'
+the message of its `PodReadyToStartContainers` condition names the addresses:
+- 'PodReadyToStartContainers\.message = "the sandbox has the addresses '
