@@ -32,10 +32,14 @@ def measure(bench: Bench) -> Iterator[Table]:
         ready_s = time.monotonic() - begun
         service = cluster.get("service", "api-server", "-n", NAMESPACE)["spec"]
         url = f"http://{service['clusterIP']}:{service['ports'][0]['port']}/"
-        run([*inside["node-1"], url, "3"])
+
+        def await_responses(node: str) -> None:
+            cluster.eventually(lambda: run([*inside[node], url, "3"], check=False).returncode, equals=0)
+
+        await_responses("node-1")
         answered_s = time.monotonic() - begun
         for node in ("node-2", "node-3"):
-            run([*inside[node], url, "3"])
+            await_responses(node)
         everywhere_s = time.monotonic() - begun
     finally:
         cluster.kubectl("delete", "namespace", NAMESPACE, "--wait=true", timeout_s=90.0)

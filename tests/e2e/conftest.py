@@ -16,6 +16,7 @@ import pytest
 import yaml
 
 from argosy.deploy.lifecycle import cluster_nodes, recording, recording_users
+from argosy.deploy.network import service_rules
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import FAST_GO_ENV, Cluster, clusters
 from tests.e2e import balanced as balanced_clusters
@@ -323,6 +324,11 @@ def load(cluster: Cluster) -> Iterator[object]:
     running: list[LoadGenerator] = []
 
     def start(node: str, url: str, rate: int = 200, *flags: str) -> LoadGenerator:
+        # A request that comes before kube-proxy's next sync would count as failed.
+        revision = cluster.ask(service_rules.fetch_slice_revision)
+        cluster.eventually(
+            lambda: service_rules.fetch_synced_revision(Layout(cluster.name).netns_path(node)) >= revision
+        )
         script = str(ROOT / "tests" / "load.py")
         running.append(LoadGenerator(command_in_node(cluster, node, sys.executable, script, url, str(rate), *flags)))
         return running[-1]

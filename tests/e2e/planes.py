@@ -48,6 +48,8 @@ def start_web(plane: Machine) -> str:
     for obj in deployment("web", replicas=1):
         cluster.apply(obj)
     cluster.wait("deployment/web", "condition=Available", timeout_s=90.0)
+    request = ("exec", "deployment/web", "--", "timeout", "3", "wget", "-qO-", "http://web/")
+    cluster.eventually(lambda: plane.run(clients.newest_kubectl(), *request, check=False).stdout, what="the Service")
     return str(cluster.get("service", "web")["spec"]["clusterIP"])
 
 

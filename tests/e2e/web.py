@@ -30,7 +30,7 @@ def deployment(space: str, name: str = "web", replicas: int = 2) -> dict:
         "command": ["/bin/sh", "-c", SERVER_SCRIPT],
         "ports": [{"name": "http", "containerPort": 8080}],
         "readinessProbe": {"httpGet": {"path": "/", "port": "http"}, "periodSeconds": 1},
-        "lifecycle": {"preStop": {"exec": {"command": ["sleep", "2"]}}},
+        "lifecycle": {"preStop": {"exec": {"command": ["sleep", "3"]}}},
     }
     return {
         "apiVersion": "apps/v1",
@@ -41,7 +41,7 @@ def deployment(space: str, name: str = "web", replicas: int = 2) -> dict:
             "selector": {"matchLabels": {"app": name}},
             "template": {
                 "metadata": {"labels": {"app": name}},
-                "spec": {"containers": [container], "terminationGracePeriodSeconds": 4},
+                "spec": {"containers": [container], "terminationGracePeriodSeconds": 5},
             },
         },
     }

@@ -87,6 +87,13 @@ def web(joined: JoinSite, tmp_path_factory: pytest.TempPathFactory) -> list[dict
     joined.cluster.wait("deployment/web", "condition=Available", timeout_s=90.0)
     pods = joined.cluster.get("pods", "-l", "app=web")["items"]
     assert sorted(pod["spec"]["nodeName"] for pod in pods) == ["first", "second"]
+    vip = joined.cluster.get("service", "web")["spec"]["clusterIP"]
+    request, names = (
+        ["wget", "-qO-", "-T", "2", f"http://{vip}/", "|| true"],
+        {pod["metadata"]["name"] for pod in pods},
+    )
+    for machine in (joined.machines[FIRST], joined.machines[SECOND]):
+        joined.cluster.eventually(lambda machine=machine: collect_responses(request, machine), equals=names)
     return pods
 
 

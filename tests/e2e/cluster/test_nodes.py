@@ -26,6 +26,8 @@ def test_a_node_is_added_and_removed_and_no_request_is_lost(cluster: Cluster, lo
             cluster.wait("pod/pioneer", "condition=Ready", "-n", space)
             assert nodes_with_pods(cluster, space) == {NODE}
             vip = cluster.get("service", "web", "-n", space)["spec"]["clusterIP"]
+            ready = ("get", "endpoints/web", "-n", space, "-o", "jsonpath={.subsets[*].addresses[*].ip}")
+            cluster.eventually(lambda: len(cluster.kubectl(*ready).split()), equals=2)
             generator = load("node-1", f"http://{vip}/", 100, "--every-second")
             generator.wait_for_responders(2)
             refusal = cluster.argosy("node remove", "--force", NODE, check=False)
