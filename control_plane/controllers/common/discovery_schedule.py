@@ -15,6 +15,8 @@ from argosy.control_plane.controllers.base import Context
 IDLE_DISCOVERY_S: Final = 30.0
 """How long polls may be skipped, since an aggregated server's resources can change while its APIService does not."""
 DISCOVERY_RETRY_S: Final = 1.0
+SERVING_LAG_S: Final = 0.5
+"""A poll that comes this soon after a change is repeated, since the API server may not list the change yet."""
 _API_SOURCES: Final = (
     ("apiextensions.k8s.io", "v1", "customresourcedefinitions"),
     ("apiregistration.k8s.io", "v1", "apiservices"),
@@ -31,6 +33,7 @@ class DiscoverySchedule:
         self._period_s = context.config.discovery_period_s
         self._begun_s = context.host.clock.monotonic()
         self._is_wanted = asyncio.Event()
+        self._requested_s = float("-inf")
 
     def watch(self) -> None:
         """Begin to request a poll whenever a CRD or an APIService changes. Existing ones count as changed."""
@@ -40,6 +43,7 @@ class DiscoverySchedule:
 
     def request(self, *_changed: object) -> None:
         """Keep the next poll from being skipped."""
+        self._requested_s = self._context.host.clock.monotonic()
         self._is_wanted.set()
 
     async def wait(self) -> None:
@@ -51,4 +55,5 @@ class DiscoverySchedule:
                 await self._is_wanted.wait()
         elapsed_s = self._context.host.clock.monotonic() - self._begun_s
         await asyncio.sleep(self._period_s - elapsed_s % self._period_s)
-        self._is_wanted.clear()
+        if self._context.host.clock.monotonic() - self._requested_s > SERVING_LAG_S:
+            self._is_wanted.clear()

@@ -45,3 +45,8 @@ def test_a_setting_needs_its_gate(setting, gate, emulate) -> None:
     emulate("1.34")
     with pytest.raises(ValueError, match=f"requires the feature gate {gate}"):
         validate_gated_flags(config)
+
+
+def test_the_timing_flags_of_release_0_7_0_are_accepted() -> None:
+    flags = parse_partial(Config, ["--finish-pod-start", "--sync-frequency=0"])
+    assert flags["finish_pod_start"] and flags["sync_frequency"] == 0
