@@ -13,8 +13,8 @@ from argosy.base import lazy_names as _lazy_names
 TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
     from argosy.deploy.chaos.api import Chaos, Injected
-    from argosy.deploy.chaos.fault import Fault, FaultError, NoHitsWarning, ProbeSourceWarning
-    from argosy.deploy.chaos.injected_api_fault import FaultNeverFired, InjectedApiFault
+    from argosy.deploy.chaos.fault import Fault, FaultError, FaultNeverFired, NoHitsWarning, ProbeSourceWarning
+    from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
     from argosy.deploy.chaos.pods.api import PodChaos
     from argosy.deploy.chaos.pods.injected import InjectedPodFault
     from argosy.deploy.chaos.pods.probe import ProbeReport, TrafficProbe
@@ -51,7 +51,7 @@ _lazy_names.install_lazy_attributes(
         "FaultError": "argosy.deploy.chaos.fault",
         "NoHitsWarning": "argosy.deploy.chaos.fault",
         "ProbeSourceWarning": "argosy.deploy.chaos.fault",
-        "FaultNeverFired": "argosy.deploy.chaos.injected_api_fault",
+        "FaultNeverFired": "argosy.deploy.chaos.fault",
         "InjectedApiFault": "argosy.deploy.chaos.injected_api_fault",
         "InjectedPodFault": "argosy.deploy.chaos.pods.injected",
         "PodChaos": "argosy.deploy.chaos.pods.api",

@@ -124,7 +124,7 @@ class Matrix:
         self._wait_until_held()
 
     def stop(self) -> None:
-        self.argosy(f"chaos heal --name {self.node_cluster or self.cluster}")
+        self.argosy(f"chaos heal --no-must-hit --name {self.node_cluster or self.cluster}")
         self.run(f"kubectl delete podfaults --all; kubectl delete namespace {NAMESPACE} --wait=false")
 
     def replace_pods(self) -> None:

@@ -59,6 +59,8 @@ api_faults: list[InjectedApiFault] = []
 """The API faults that were injected since the last test ended."""
 lapses: list[str] = []
 """The lapses of the faults that were healed since the last test ended."""
+misses: list[str] = []
+"""The faults without hits that raised nothing since the last test ended, because another exception was raised."""
 used: dict[str, Cluster] = {}
 """The clusters that were used since the last test ended."""
 attached: weakref.WeakSet[Cluster] = weakref.WeakSet()
@@ -456,7 +458,7 @@ class Cluster(BaseCluster):
 
         used[self.name] = self
         harmed.add(self.name)
-        chaos = Chaos(self.name, lapses.append)
+        chaos = Chaos(self.name, lapses.append, misses.append)
         chaos.api_faults, chaos.before_component_fault = api_faults, self.need_containers
         return chaos
 

@@ -43,7 +43,7 @@ def _argosy_checks(request: pytest.FixtureRequest) -> Iterator[None]:
 def heal_faults(request: pytest.FixtureRequest) -> Iterator[None]:
     """Heal the faults that a test left active through `cluster.chaos`. This fixture applies to every test.
 
-    It also stops traffic probes, warns about API faults that never fired, and fails a test whose faults lapsed.
+    It also stops traffic probes, and fails a test whose faults lapsed or hit nothing.
     """
     yield from _healing(request)
 

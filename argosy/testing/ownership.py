@@ -10,7 +10,7 @@ import functools
 import os
 import sys
 import warnings
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from itertools import takewhile
 from typing import Final
 
@@ -25,6 +25,7 @@ from argosy.testing.lapses import check_lapses
 
 FIXTURES: Final = ("cluster", "cluster_flags", "cluster_kubectl", "simulated_cluster", "heal_faults")
 CHECKS: Final = "_argosy_checks"
+_HAS_NOT_PASSED: Final = pytest.StashKey[bool]()
 __tracebackhide__ = should_hide_traceback
 
 
@@ -86,6 +87,11 @@ class ChecksPlugin:
             self._add_fixture()
         return value
 
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> None:
+        """Remember whether a test has failed or was skipped, for `heal_after`."""
+        item.stash[_HAS_NOT_PASSED] = call.excinfo is not None
+
     def _add_fixture(self) -> None:
         item = self._unprepared
         if self._has_cluster and isinstance(item, pytest.Function) and CHECKS not in item.fixturenames:
@@ -106,19 +112,12 @@ def clusters_of(item: pytest.Item) -> list[Cluster]:
 
 
 def heal_after(item: pytest.Item, begun_s: float) -> None:
-    """Heal the faults that a test left active, and report those that lapsed or never fired."""
-    misses: list[str] = []
+    """Heal the faults that a test left active, and fail it for those that lapsed or hit nothing."""
     while clusters.harmed_containers:
-        from argosy.deploy.chaos.injected_api_fault import FaultNeverFired
-
-        try:
-            clusters.harmed_containers.popitem()[1]()
-        except (FaultNeverFired, Warning) as error:
-            misses.append(str(error))
+        _heal_noting_misses(clusters.harmed_containers.popitem()[1])
     api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
     while clusters.harmed:
         from argosy.deploy.chaos.api import Chaos
-        from argosy.deploy.chaos.injected_api_fault import FaultNeverFired
         from argosy.deploy.chaos.pods import probe
         from argosy.deploy.spec.layout import Layout
 
@@ -126,18 +125,27 @@ def heal_after(item: pytest.Item, begun_s: float) -> None:
             probe.running.pop().stop()
         name = clusters.harmed.pop()
         if os.path.isdir(Layout(name).run_dir):
-            chaos = Chaos(name, clusters.lapses.append)
+            chaos = Chaos(name, clusters.lapses.append, clusters.misses.append)
             chaos.api_faults = api_faults
-            try:
-                chaos.heal()
-            except (FaultNeverFired, Warning) as error:  # The other clusters must be healed too.
-                misses.append(str(error))
+            _heal_noting_misses(chaos.heal)
     for fault in api_faults:
         with contextlib.suppress(UserError):  # The test may have stopped or removed the cluster.
-            if problem := fault.finish():
-                warnings.warn(pytest.PytestWarning(problem), stacklevel=1)
-    healed = list(clusters.lapses)
-    clusters.lapses.clear()
+            clusters.misses += filter(None, [fault.finish()])
+    healed, clusters.lapses[:] = list(clusters.lapses), []
+    misses, clusters.misses[:] = "\n".join(clusters.misses), []
     check_lapses(item, clusters_of(item), healed, begun_s)
-    if misses:
-        pytest.fail("\n".join(misses), pytrace=False)
+    if misses and item.stash.get(_HAS_NOT_PASSED, False):  # The test's own error probably kept the traffic away.
+        from argosy.deploy.chaos.fault import NoHitsWarning
+
+        warnings.warn(misses, NoHitsWarning, stacklevel=1)
+    elif misses:
+        pytest.fail(misses, pytrace=False)
+
+
+def _heal_noting_misses(heal: Callable[[], None]) -> None:
+    from argosy.deploy.chaos.fault import FaultNeverFired
+
+    try:
+        heal()
+    except (FaultNeverFired, Warning) as error:  # The other clusters must be healed too.
+        clusters.misses.append(str(error))

@@ -6,18 +6,17 @@ import os
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from argosy.deploy.chaos import inject, lapses, links, runner, schedule
-from argosy.deploy.chaos.api_fault_options import ApiFaultOptions, build_api_fault
+from argosy.deploy.chaos.api_fault_options import ApiFaultOptions
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.healing import heal_all_kinds
 from argosy.deploy.chaos.hits import link_counts
 from argosy.deploy.chaos.hits.misses import find_link_misses, find_misses, report_misses
-from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
+from argosy.deploy.chaos.injected_api_fault import InjectedApiFault, inject_api_fault
 from argosy.deploy.chaos.kinds import get_fault_kind, power_cut
 from argosy.deploy.chaos.pods.api import PodChaos
 from argosy.deploy.chaos.pods.injected import report_healed
@@ -56,25 +55,22 @@ class Injected:
     def heal(self) -> None:
         """Undo the fault. This does nothing if it is already healed.
 
-        If a network fault hit nothing, this issues a `NoHitsWarning`, or raises `FaultNeverFired` for `must_hit`.
+        Raises `FaultNeverFired` if a network fault hit nothing, unless `must_hit` was false.
         """
-        self._heal(None)
-
-    def _heal(self, error: BaseException | None) -> None:
+        __tracebackhide__ = True
         # The ID of a fault that has expired may be another's by now.
         if any(fault.begun_s == self.fault.begun_s for fault in self._chaos.active()):
             inject.heal_faults(self._chaos._cluster(), [self.fault.id])
         self._chaos._report_notices([self.fault])
         if _unchecked.pop(self.fault.begun_s, None):
-            report_misses(find_link_misses(self._chaos._layout, [self.fault]), error)
+            report_misses(find_link_misses(self._chaos._layout, [self.fault]), self._chaos._objects.on_unraised_miss)
 
     def __enter__(self) -> Injected:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
-        self._heal(error)
+    def __exit__(self, *_: object) -> None:
+        __tracebackhide__ = True
+        self.heal()
 
     def __repr__(self) -> str:
         return f"<{get_fault_kind(self.fault.kind).describe(self.fault)}>"
@@ -88,24 +84,35 @@ class Chaos:
     fault's `direction` is `egress` (what the targets send), `ingress` or `both`, the default. `one_way` is an alias
     of `egress`, and `from_` and `with_` are aliases of `peers`.
 
-    Network faults count the packets that they hit. Healing one that hit none issues a `NoHitsWarning`, or with
-    `must_hit=True` raises `FaultNeverFired`. `must_hit=False` accepts it silently.
+    Network faults count the packets that they hit. Healing one that no packet reached raises `FaultNeverFired`,
+    unless `must_hit` is false. With `must_hit=True`, so does one whose hits could not be counted.
 
     Methods raise `FaultError` if the fault is not possible, and CommandError or OSError if a system operation fails.
     """
 
-    def __init__(self, cluster: str, on_lapse: Callable[[str], None] = warnings.warn) -> None:
-        """Create the injector. When a fault is healed, `on_lapse` gets a description of each of its lapses."""
+    def __init__(
+        self,
+        cluster: str,
+        on_lapse: Callable[[str], None] = warnings.warn,
+        on_unraised_miss: Callable[[str], None] | None = None,
+    ) -> None:
+        """Create the injector. When a fault is healed, `on_lapse` gets a description of each of its lapses.
+
+        `FaultNeverFired` never replaces another exception. Its message then goes to `on_unraised_miss`, or else into
+        a `NoHitsWarning`.
+        """
         self._layout = Layout(cluster)
         self._objects = FaultObjects.of_cluster(cluster)
-        self._objects.on_lapse = on_lapse
+        self._objects.on_lapse, self._objects.on_unraised_miss = on_lapse, on_unraised_miss
         self._reported: set[lapses.Notice] = set()
         self.api_faults: list[InjectedApiFault] = []
         """The faults that `api` has injected."""
         self.before_component_fault: Callable[[], None] = lambda: None
         """Called first by the methods that need a full cluster. The pytest plugin skips or fails a test there."""
 
-    def api(self, *, must_fire: bool = True, **options: Unpack[ApiFaultOptions]) -> InjectedApiFault:
+    def api(
+        self, *, must_hit: bool = True, must_fire: bool = True, **options: Unpack[ApiFaultOptions]
+    ) -> InjectedApiFault:
         """Disturb the API requests of selected clients. The fault is active on every API server when this returns.
 
         Select with `user`, `service_account` (`NAMESPACE/NAME`), `user_agent`, `verb`, `resource`, `namespace`,
@@ -116,10 +123,9 @@ class Chaos:
         switches `lose_response`, `watch_stall` (with `then`), `watch_drop`, `watch_expire`, `stale_read` (with
         `resource_version`) and `cut_off`. `lasting_s` limits a stall, a stale view or a cut-off.
 
-        A `with` block raises `FaultNeverFired` if the fault never fired, unless `must_fire` is false.
+        Healing a fault that never fired raises `FaultNeverFired`, unless `must_hit` (or `must_fire`) is false.
         """
-        fault, _ = self._objects.inject(build_api_fault(options))
-        self.api_faults.append(InjectedApiFault(self._objects, fault, must_fire=must_fire))
+        self.api_faults.append(inject_api_fault(self._objects, options, must_hit=must_hit and must_fire))
         return self.api_faults[-1]
 
     @property
@@ -355,7 +361,8 @@ class Chaos:
         return inject.list_active_faults(self._layout)
 
     def heal(self, *ids: str) -> None:
-        """Heal the faults with these IDs or targets, or all faults if none is given."""
+        """Heal the faults with these IDs or targets, or all faults if none is given. Raises `FaultNeverFired`."""
+        __tracebackhide__ = True
         healed = heal_all_kinds(self._cluster(), self._objects, ids)
         for fault in self.api_faults:
             for final in healed.objects:
@@ -371,7 +378,8 @@ class Chaos:
             ended |= {key: fault for key, (name, fault) in _unchecked.items() if name == self._layout.name}
         for key in ended:
             _unchecked.pop(key, None)
-        report_misses([*find_link_misses(self._layout, ended.values()), *find_misses(healed.objects)])
+        misses = [*find_link_misses(self._layout, ended.values()), *find_misses(healed.objects)]
+        report_misses(misses, self._objects.on_unraised_miss)
 
     def _report_notices(self, faults: Sequence[Fault]) -> None:
         for notice in lapses.notices_of(self._layout, faults):

@@ -16,8 +16,12 @@ class FaultError(UserError):
     """A fault that cannot be injected or healed; the message says why."""
 
 
+class FaultNeverFired(AssertionError, FaultError):
+    """A fault that had to fire or hit something never did, so the test did not test what it was meant to."""
+
+
 class NoHitsWarning(UserWarning):
-    """A fault was healed without having affected any packet, DNS response, HTTP message or file operation."""
+    """A fault hit nothing, but no `FaultNeverFired` is raised, as when the test is failing already."""
 
 
 class ProbeSourceWarning(UserWarning):

@@ -57,6 +57,8 @@ class FaultObjects:
         self.connect, self._is_running = connect, is_running
         self.on_lapse: Callable[[str], None] = warnings.warn
         """Called with a description of each lapse of a fault that the Python API has healed."""
+        self.on_unraised_miss: Callable[[str], None] | None = None
+        """Called with the message of a `FaultNeverFired` that would have replaced another exception."""
 
     @staticmethod
     def of_cluster(name: str) -> FaultObjects:

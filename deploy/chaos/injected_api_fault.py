@@ -2,25 +2,19 @@
 
 from __future__ import annotations
 
-from types import TracebackType
 from typing import Self
 
-from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.api_fault_options import ApiFaultOptions, build_api_fault
 from argosy.deploy.chaos.fault_objects import FaultObjects
+from argosy.deploy.chaos.hits.misses import Miss, describe_failures, find_misses, report_misses
 from argosy.kinds.chaos import api_fault
 from argosy.objects import meta
+from argosy.objects.chaos.hits import MUST_HIT_ANNOTATION
 from argosy.objects.types import JsonObject
 
 
-class FaultNeverFired(AssertionError, FaultError):
-    """A fault that had to fire or hit something never did, so the test did not test what it was meant to."""
-
-
 class InjectedApiFault:
-    """An injected API fault. As a context manager, it heals the fault on exit.
-
-    It then raises `FaultNeverFired` if the fault never fired, unless `must_fire` was false.
-    """
+    """An injected API fault. Use it as a context manager to heal it on exit, or call `heal`."""
 
     def __init__(self, objects: FaultObjects, fault: JsonObject, *, must_fire: bool) -> None:
         self._objects, self._fault = objects, fault
@@ -46,9 +40,12 @@ class InjectedApiFault:
         return int(self.status["fired"])
 
     def heal(self) -> None:
-        """Delete the fault. This does nothing if it is already healed."""
-        if not self._is_healed:
-            self.note_healed(self._objects.delete(self._fault))
+        """Delete the fault. This does nothing if it is already healed.
+
+        Raises `FaultNeverFired` if it never fired, unless `must_hit` was false.
+        """
+        __tracebackhide__ = True
+        report_misses(self._delete(), self._objects.on_unraised_miss)
 
     def note_healed(self, final: JsonObject | None) -> None:
         """Mark this fault as healed, and keep `final`, the ApiFault's last state, for its firing count.
@@ -56,31 +53,31 @@ class InjectedApiFault:
         If `final` is None, someone else deleted the object, so it is unknown whether the fault fired.
         """
         self._fault, self._is_healed = final or self._fault, True
-        self._must_report = self._must_report and final is not None
 
     def finish(self) -> str:
-        """Heal the fault, and check that it fired if it was required to.
+        """Heal the fault, and return the message that `heal` would raise, or else an empty string."""
+        return describe_failures(self._delete())
 
-        Return an error message if that check fails, or else an empty string. Only the first call returns the message.
-        """
-        self.heal()
-        must_report, self._must_report = self._must_report, False
-        if self.fired or not must_report:
-            return ""
-        return f"API fault {self.id} ({api_fault.describe(self._fault)}) {api_fault.describe_outcome(self._fault)}"
+    def _delete(self) -> list[Miss]:
+        if self._is_healed:
+            return []
+        self.note_healed(final := self._objects.delete(self._fault))
+        return find_misses([final]) if final and self._must_report else []
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         __tracebackhide__ = True
-        problem = self.finish()
-        if problem and error is None:
-            raise FaultNeverFired(f"{problem}. Wait for it inside the block, or pass must_fire=False.")
-        if problem and error is not None:
-            error.add_note(problem)
+        self.heal()
 
     def __repr__(self) -> str:
         return f"<ApiFault {self.id}: {api_fault.describe(self._fault)}>"
+
+
+def inject_api_fault(objects: FaultObjects, options: ApiFaultOptions, *, must_hit: bool) -> InjectedApiFault:
+    """Create an ApiFault, and return its handle. Raises FaultError."""
+    manifest = build_api_fault(options)
+    if not must_hit:  # Whoever heals all faults must know.
+        manifest["metadata"]["annotations"] = {MUST_HIT_ANNOTATION: "false"}
+    return InjectedApiFault(objects, objects.inject(manifest)[0], must_fire=must_hit)

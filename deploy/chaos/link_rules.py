@@ -99,7 +99,8 @@ def render_nft_script(
     table = f"netdev {NFT_TABLE}"
     if not chains:
         return f"table {table}\ndelete table {table}\n"
-    counters = {*link_faults.counted_pairs, *(item.counter for item in link_faults.losses if item.counter)}
+    losses = [item.counter for item in link_faults.losses if item.counter]
+    counters = {*link_faults.counted_pairs, *losses, *map(nft_counters.name_for_seen, losses)}
     lines = [
         f"table {table}",
         *(f"add counter {table} {name}" for name in sorted(counters)),
@@ -174,4 +175,5 @@ def _egress_rules(member: str, numbers: Mapping[str, int], link_faults: LinkFaul
 def _drop_rule(loss: PacketLossRule) -> str:
     steps = round(loss.percent * LOSS_RESOLUTION / 100)
     drop = f'counter name "{loss.counter}" drop' if loss.counter else "drop"
-    return drop if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} {drop}"
+    seen = f'counter name "{nft_counters.name_for_seen(loss.counter)}" ' if loss.counter else ""
+    return drop if steps >= LOSS_RESOLUTION else f"{seen}numgen random mod {LOSS_RESOLUTION} < {steps} {drop}"

@@ -6,11 +6,13 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 from argosy.deploy.chaos import inject
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.links import LINK_FAULT_KINDS
 from argosy.deploy.chaos.schedule import Step
 from argosy.deploy.linux import netns
 from argosy.host import real_host
@@ -54,7 +56,7 @@ def run_schedule(
                 break
             try:
                 # The healer ends the fault on time even if this process dies.
-                fault = inject.inject_fault(cluster, step.fault, step.for_s)
+                fault = inject.inject_fault(cluster, _allow_miss(step.fault), step.for_s)
             except (FaultError, netns.CommandError, OSError) as error:
                 report(f"{step.at_s:7.2f} s  skipped {step.fault.kind} {' '.join(step.fault.targets)}: {error}")
                 problems.append(str(error))
@@ -85,3 +87,8 @@ def run_in_background(cluster: LocalCluster, steps: Sequence[Step], report: Prog
         finally:
             stop.set()
     running.result()
+
+
+def _allow_miss(fault: Fault) -> Fault:
+    """Return a fault that may hit nothing, because chance and not the test chose its targets."""
+    return replace(fault, settings={**fault.settings, "must_hit": False}) if fault.kind in LINK_FAULT_KINDS else fault

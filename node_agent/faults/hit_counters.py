@@ -18,9 +18,9 @@ from argosy.files.open_files import open_descriptor
 from argosy.node_agent.faults.injection import Injection, Subject
 from argosy.objects.chaos.hits import Hits
 
-_COUNT, _READING, _INCOMPLETE = range(3)
-"""The 64-bit words of a file: the hits, the last reading of a kernel counter, and whether hits went uncounted."""
-_SIZE_BYTES: Final = 24
+_COUNT, _READING, _INCOMPLETE, _SAW_TRAFFIC = range(4)
+"""The 64-bit words of a file: the hits, the last reading of a kernel counter, and the two flags of `Hits`."""
+_SIZE_BYTES: Final = 32
 
 
 class HitCounters:
@@ -45,6 +45,11 @@ class HitCounters:
         if (words := self._words.get(injection_id)) and reading != words[_READING]:
             words[_COUNT] += max(0, reading - words[_READING])
             words[_READING] = reading
+
+    def mark_traffic(self, injection_id: str) -> None:
+        """Record that an injection which acts at random had something to choose from."""
+        if words := self._words.get(injection_id):
+            words[_SAW_TRAFFIC] = 1
 
     def mark_incomplete(self, injection_id: str) -> None:
         """Record that some hits may not have been counted."""
@@ -89,5 +94,5 @@ def _read(path: Path) -> Hits:
     with contextlib.suppress(OSError):
         if len(data := path.read_bytes()) == _SIZE_BYTES:
             words = memoryview(data).cast("Q")
-            return Hits(words[_COUNT], not words[_INCOMPLETE])
+            return Hits(words[_COUNT], not words[_INCOMPLETE], bool(words[_SAW_TRAFFIC]))
     return Hits(0, is_complete=False)

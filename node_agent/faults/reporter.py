@@ -143,7 +143,8 @@ class FaultReporter:
         """Return this node's hits. A count below the one in the status means that a counter file was lost."""
         counted, reported = self._hits.get(meta.uid(fault)), hits.reported_by(fault, self.node)
         if reported and (counted is None or counted.total < reported.total or not reported.is_complete):
-            return hits.Hits(max(reported.total, counted.total if counted else 0), is_complete=False)
+            counted = counted or hits.NONE
+            return hits.Hits(max(reported.total, counted.total), False, reported.saw_traffic or counted.saw_traffic)
         return counted
 
     def _is_due(self, fault: JsonObject, counted: hits.Hits | None, *, is_final: bool) -> bool:
@@ -182,7 +183,8 @@ class FaultReporter:
         # One patch carries both, so whoever sees that the node has healed also sees its final count.
         status: JsonObject = {"nodes": {self.node: entries or None}}
         if counted:
-            status["hitsByNode"] = {self.node: {"count": counted.total, "incomplete": not counted.is_complete}}
+            report = {"count": counted.total, "incomplete": not counted.is_complete}
+            status["hitsByNode"] = {self.node: {**report, "sawTraffic": counted.saw_traffic or None}}
         patch = {"metadata": {"uid": meta.uid(fault)}, "status": status}
         self._written_s[meta.uid(fault)] = self._clock.monotonic()
         try:

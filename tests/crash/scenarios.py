@@ -158,7 +158,7 @@ def faults(site: Site) -> object:
 
 
 def fault(line: str, **named: object) -> Scenario:
-    return Scenario(f"chaos {line}", **{"undo": ["chaos heal"], "observe": faults, **named})
+    return Scenario(f"chaos {line}", **{"undo": ["chaos heal --no-must-hit"], "observe": faults, **named})
 
 
 def registry_hosts(site: Site) -> str:

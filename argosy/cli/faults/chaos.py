@@ -386,8 +386,12 @@ def heal(
         ),
     ] = None,
     must_hit: Annotated[
-        bool, typer.Option("--must-hit", help="Exit with code 1 if a network, HTTP or volume fault hit nothing.")
-    ] = False,
+        bool | None,
+        typer.Option(
+            help="Whether to exit with code 1 if a fault hit nothing, as by default. --must-hit also fails if the "
+            "hits could not be counted."
+        ),
+    ] = None,
     name: target.NameOption = "",
     kubeconfig: target.KubeconfigOption = "",
     context: target.ContextOption = "",
@@ -415,12 +419,11 @@ def heal(
     elif not healed.faults and not healed.objects:
         print("No active faults.")
     misses = [*(find_link_misses(cluster.layout, healed.faults) if cluster else ()), *find_misses(healed.objects)]
-    failures = [miss.text for miss in misses if must_hit or miss.must_hit]
+    if failures := [miss.text for miss in misses if (miss.is_failure if must_hit is None else must_hit)]:
+        raise FaultError(f"{'; '.join(failures)}. Healing has succeeded; --no-must-hit accepts a fault without hits")
     for miss in misses:
-        if miss.is_reported and miss.text not in failures:
+        if miss.is_failure:
             print(f"Warning: {miss.text}.")
-    if failures:
-        raise FaultError("; ".join(failures))
 
 
 def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], for_: str, dry_run: bool) -> None:

@@ -122,7 +122,7 @@ def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject
     for text in (text for item in items for text in item["warnings"]):
         print(f"Warning: {escape_controls(text)}.")
     print_lapses(objects)
-    for miss in find_misses(objects):
+    for miss in find_misses(each for each in objects if each["kind"] == "PodFault"):  # An API fault may yet fire.
         if miss.is_certain:
             print(f"Warning: {miss.text}.")
 

@@ -75,6 +75,7 @@ STATUS: Final = {
         {
             "count": integer("The number of hits that were counted."),
             "incomplete": boolean("Whether there may have been more, such as before a reboot."),
+            "sawTraffic": boolean("Whether a fault with a percentage had traffic to choose from."),
         },
     ),
     "PodFaultLapse": struct(

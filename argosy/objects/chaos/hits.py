@@ -26,10 +26,19 @@ class Hits(NamedTuple):
 
     total: int
     is_complete: bool = True
+    saw_traffic: bool = False
+    """Whether a fault that acts at random had anything to choose from. If so, even no hit is not a miss."""
 
     def plus(self, other: Hits) -> Hits:
         """Return the sum of two counts."""
-        return Hits(self.total + other.total, self.is_complete and other.is_complete)
+        return Hits(
+            self.total + other.total, self.is_complete and other.is_complete, self.saw_traffic or other.saw_traffic
+        )
+
+    @property
+    def is_reached(self) -> bool:
+        """Whether any traffic is known to have reached the fault."""
+        return bool(self.total) or self.saw_traffic
 
     @property
     def exact(self) -> int | None:
@@ -54,14 +63,16 @@ def unit_of(fault: JsonObject) -> str:
 
 
 def must_hit(fault: JsonObject) -> bool | None:
-    """Return whether hitting nothing is a failure (True), expected (False) or worth a warning (None)."""
+    """Return whether hitting nothing is expected (False) or a failure. True also requires that hits were counted."""
     return {"true": True, "false": False}.get(meta.annotations(fault).get(MUST_HIT_ANNOTATION, ""))
 
 
 def reported_by(fault: JsonObject, node: str) -> Hits | None:
     """Return the hits that one node has reported, if any."""
     report = (meta.status(fault).get("hitsByNode") or {}).get(node)
-    return Hits(report.get("count") or 0, not report.get("incomplete")) if report else None
+    if not report:
+        return None
+    return Hits(report.get("count") or 0, not report.get("incomplete"), bool(report.get("sawTraffic")))
 
 
 def count_hits(fault: JsonObject) -> Hits:
@@ -85,7 +96,7 @@ def is_settled(fault: JsonObject) -> bool:
 
 
 def hit_nothing(fault: JsonObject) -> bool:
-    """Return whether a fault has ended, and is known not to have hit anything."""
+    """Return whether a fault has ended, and is known neither to have hit nor to have spared anything."""
     return is_settled(fault) and count_hits(fault) == NONE
 
 
@@ -97,18 +108,15 @@ def describe_miss(fault: JsonObject) -> str:
 def _likely_cause(fault: JsonObject) -> str:
     name, options = next(iter(pod_faults.effects(fault).items()))
     if name in pod_faults.HTTP:
-        cause = _explain_http(options)
-    elif name in pod_faults.ON_VOLUMES:
-        cause = _explain_volume(name, options)
-    elif name == pod_faults.ENDPOINT_DELAY:
-        cause = "no pod of a Service started, stopped or changed its readiness; start the rollout while it is active"
-    elif name == "dnsError":
+        return _explain_http(options)
+    if name in pod_faults.ON_VOLUMES:
+        return _explain_volume(name, options)
+    if name == pod_faults.ENDPOINT_DELAY:
+        return "no pod of a Service started, stopped or changed its readiness; start the rollout while it is active"
+    if name == "dnsError":
         names = f"name matching {pod_faults.list_briefly(options['patterns'])}" if options.get("patterns") else "name"
-        cause = f"the pods looked up no {names}; clients may cache addresses and keep connections open"
-    else:
-        cause = _explain_network(fault)
-    percent = options.get("percent", 100)
-    return cause + (f"; or chance spared them all at {percent:g}%" if percent < 100 else "")
+        return f"the pods looked up no {names}; clients may cache addresses and keep connections open"
+    return _explain_network(fault)
 
 
 def _explain_http(options: JsonObject) -> str:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import warnings
 from typing import NoReturn, Unpack
 
-from argosy.deploy.chaos.api_fault_options import ApiFaultOptions, build_api_fault
+from argosy.deploy.chaos.api_fault_options import ApiFaultOptions
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultObjects
 from argosy.deploy.chaos.healing import heal_objects
 from argosy.deploy.chaos.hits.misses import find_misses, report_misses
-from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
+from argosy.deploy.chaos.injected_api_fault import InjectedApiFault, inject_api_fault
 from argosy.deploy.chaos.pods.api import PodChaos
 from argosy.deploy.chaos.pods.injected import report_healed
 from argosy.objects import meta
@@ -26,10 +26,11 @@ class ContainerChaos:
     def __init__(self, objects: FaultObjects, api_faults: list[InjectedApiFault]) -> None:
         self._objects, self.api_faults = objects, api_faults
 
-    def api(self, *, must_fire: bool = True, **options: Unpack[ApiFaultOptions]) -> InjectedApiFault:
+    def api(
+        self, *, must_hit: bool = True, must_fire: bool = True, **options: Unpack[ApiFaultOptions]
+    ) -> InjectedApiFault:
         """Disturb the API requests of selected clients, as `Chaos.api` does."""
-        fault, _ = self._objects.inject(build_api_fault(options))
-        self.api_faults.append(InjectedApiFault(self._objects, fault, must_fire=must_fire))
+        self.api_faults.append(inject_api_fault(self._objects, options, must_hit=must_hit and must_fire))
         return self.api_faults[-1]
 
     @property
@@ -56,7 +57,7 @@ class ContainerChaos:
             report_healed(self._objects, final)
         if warning:
             warnings.warn(warning, stacklevel=2)
-        report_misses(find_misses(finals))
+        report_misses(find_misses(finals), self._objects.on_unraised_miss)
 
     def __getattr__(self, name: str) -> NoReturn:
         raise UnsupportedFault(

@@ -118,7 +118,7 @@ class ContainerCluster(Cluster):
     def _fault_objects(self) -> FaultObjects:
         # grpcio prints tracebacks when a short-lived event loop runs next to that of an asynchronous test.
         objects = FaultObjects(lambda: Client.connect(self.kubeconfig, transport="rest"))
-        objects.on_lapse = clusters.lapses.append
+        objects.on_lapse, objects.on_unraised_miss = clusters.lapses.append, clusters.misses.append
         return objects
 
     def _count_nodes(self) -> int:

@@ -20,11 +20,14 @@ from argosy.objects.chaos.hits import UNKNOWN, Hits
 
 MAX_HEALED: Final = 100
 """How many counts of healed faults are kept."""
+SEEN_KEY: Final = "seen"
+"""The key of the reading that counts no hits, but all packets from which a random loss picks."""
 
 
 class _Count(msgspec.Struct):
     total: int = 0
     is_complete: bool = True
+    saw_traffic: bool = False
     readings: dict[str, int] = {}
     """The last reading of each kernel counter, by a key that changes when the counter is recreated."""
 
@@ -37,7 +40,7 @@ def counter_name(fault: Fault) -> str:
 def read_hits(layout: Layout, fault: Fault) -> Hits:
     """Return the hits of an active or recently healed fault. They are unknown for a fault that counts none."""
     count = _load(layout).get(counter_name(fault))
-    return Hits(count.total, count.is_complete) if count else UNKNOWN
+    return Hits(count.total, count.is_complete, count.saw_traffic) if count else UNKNOWN
 
 
 def start(layout: Layout, fault: Fault) -> None:
@@ -53,8 +56,10 @@ def add_readings(layout: Layout, readings: Mapping[str, Mapping[str, int]]) -> N
     counts = _load(layout)
     for name, now in readings.items():
         if count := counts.get(name):
-            count.total += sum(max(0, reading - count.readings.get(key, reading)) for key, reading in now.items())
-            count.readings = dict(now)
+            hit = {key: reading for key, reading in now.items() if key != SEEN_KEY}
+            count.total += sum(max(0, reading - count.readings.get(key, reading)) for key, reading in hit.items())
+            count.saw_traffic |= bool(now.get(SEEN_KEY))
+            count.readings = hit
     for name in [name for name in counts if name not in readings][:-MAX_HEALED]:
         del counts[name]
     _save(layout, counts)

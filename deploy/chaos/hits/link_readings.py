@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from argosy.deploy.chaos.delay_relay_processes import relay_port_name
 from argosy.deploy.chaos.fault import Fault
-from argosy.deploy.chaos.hits.link_counts import counter_name
+from argosy.deploy.chaos.hits.link_counts import SEEN_KEY, counter_name
 from argosy.deploy.chaos.vocabulary import EGRESS, INGRESS, direction_of
 from argosy.deploy.linux import netns
 from argosy.deploy.network.lan import veth_name
@@ -22,7 +22,10 @@ from argosy.shaping import netem
 def read_dropped(faults: Sequence[Fault], listing: str) -> dict[str, dict[str, int]]:
     """Return the readings of partitions and losses in a listing of their table, for `link_counts.add_readings`."""
     packets = nft_counters.read_packets(listing)
-    return {name: {name: packets.get(name, 0)} for name in map(counter_name, faults)}
+    return {
+        name: {name: packets.get(name, 0), SEEN_KEY: packets.get(nft_counters.name_for_seen(name), 0)}
+        for name in map(counter_name, faults)
+    }
 
 
 def read_shaped(layout: Layout, faults: Sequence[Fault]) -> dict[str, dict[str, int]]:

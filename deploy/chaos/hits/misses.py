@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 import warnings
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-from argosy.deploy.chaos.fault import Fault, NoHitsWarning
-from argosy.deploy.chaos.injected_api_fault import FaultNeverFired
+from argosy.deploy.chaos.fault import Fault, FaultNeverFired, NoHitsWarning
 from argosy.deploy.spec.layout import Layout
+from argosy.kinds.chaos import api_fault
 from argosy.objects import meta
 from argosy.objects.chaos import hits, pod_faults
 from argosy.objects.types import JsonObject
@@ -20,12 +21,12 @@ class Miss(NamedTuple):
 
     text: str
     is_certain: bool
-    """False if hits may have gone uncounted, which matters only if the fault must hit."""
+    """False if hits may have gone uncounted, which matters only if `must_hit` is true."""
     must_hit: bool | None
 
     @property
-    def is_reported(self) -> bool:
-        """Whether the user should hear of it."""
+    def is_failure(self) -> bool:
+        """Whether it fails the test."""
         return self.is_certain if self.must_hit is None else self.must_hit
 
     @staticmethod
@@ -38,11 +39,23 @@ def find_misses(objects: Iterable[JsonObject]) -> list[Miss]:
     """Return the misses among the last versions of healed fault objects."""
     found = []
     for fault in objects:
-        if fault["kind"] == "PodFault" and hits.unit_of(fault) and not hits.count_hits(fault).total:
+        must_hit = hits.must_hit(fault)
+        if fault["kind"] == "ApiFault":
+            if not _is_api_fault_reached(fault):
+                subject = f"API fault {meta.name(fault)} ({api_fault.describe(fault)})"
+                found.append(Miss(f"{subject} {api_fault.describe_outcome(fault)}", True, must_hit))
+        elif hits.unit_of(fault) and not hits.count_hits(fault).is_reached:
             subject = f"fault {meta.name(fault)} ({pod_faults.describe(fault)})"
-            text, must_hit = hits.describe_miss(fault), hits.must_hit(fault)
+            text = hits.describe_miss(fault) if pod_faults.took_effect(fault) else "never took effect"
             found.append(Miss(f"{subject} {text}", True, must_hit) if text else Miss.of_uncounted(subject, must_hit))
     return found
+
+
+def _is_api_fault_reached(fault: JsonObject) -> bool:
+    """Return whether an API fault fired, or only chance kept it from firing."""
+    status, trigger = meta.status(fault), meta.spec(fault).get("trigger") or {}
+    had_chance = trigger.get("probability", 1) < 1 and status.get("matched", 0) >= (trigger.get("nth") or 1)
+    return bool(status.get("fired") or had_chance)
 
 
 def find_link_misses(layout: Layout, faults: Iterable[Fault]) -> list[Miss]:
@@ -54,37 +67,35 @@ def find_link_misses(layout: Layout, faults: Iterable[Fault]) -> list[Miss]:
 
     found = []
     for fault in faults:
-        if fault.kind in LINK_FAULT_KINDS and not (counted := link_counts.read_hits(layout, fault)).total:
+        if fault.kind in LINK_FAULT_KINDS and not (counted := link_counts.read_hits(layout, fault)).is_reached:
             subject = f"fault {fault.id} ({get_fault_kind(fault.kind).describe(fault)})"
             text = f"{subject} hit no packet: these hosts had no such traffic while it was active"
-            if (percent := fault.settings.get("percent", 100)) < 100:
-                text += f"; or chance spared them all at {percent:g}%"
             must_hit = fault.settings.get("must_hit")
             found.append(Miss(text, True, must_hit) if counted.is_complete else Miss.of_uncounted(subject, must_hit))
     return found
 
 
-def report_misses(misses: Iterable[Miss], error: BaseException | None = None) -> None:
-    """Warn of the misses, or raise FaultNeverFired for those that must hit.
+def describe_failures(misses: Iterable[Miss]) -> str:
+    """Return the message for the misses that fail a test, or an empty string if there are none."""
+    advice = "Wait for a hit before the fault is healed, or pass must_hit=False."
+    return "\n".join(f"{miss.text}. {advice}" for miss in misses if miss.is_failure)
 
-    If `error` is already being raised, they become its notes, so that they cannot replace it.
+
+def report_misses(misses: Iterable[Miss], on_unraised: Callable[[str], None] | None = None) -> None:
+    """Raise FaultNeverFired if any of the misses is a failure.
+
+    It never replaces an exception that is being raised or handled, as at the end of a `with` block or in `finally`.
+    That exception gets a note instead. Because something may yet catch it, `on_unraised` gets the message too, or
+    else a `NoHitsWarning` is issued.
     """
     __tracebackhide__ = True
-    reported = [each for each in misses if each.is_reported]
-    if error is not None:
-        for miss in reported:
-            error.add_note(miss.text)
+    if not (message := describe_failures(misses)):
         return
-    for miss in reported:
-        if not miss.must_hit:
-            warnings.warn(f"{miss.text}. To accept that, pass must_hit=False.", NoHitsWarning, _caller_level())
-    if failures := [each.text for each in reported if each.must_hit]:
-        raise FaultNeverFired("\n".join(failures))
-
-
-def _caller_level() -> int:
-    """Return the `stacklevel` at which a warning names the code that called into fault injection."""
-    frame, level = sys._getframe(1), 1
-    while frame.f_back and frame.f_globals.get("__name__", "").startswith("argosy.deploy.chaos."):
-        frame, level = frame.f_back, level + 1
-    return level
+    if (error := sys.exception()) is None:
+        raise FaultNeverFired(message)
+    error.add_note(message)
+    if on_unraised:
+        on_unraised(message)
+    else:
+        with contextlib.suppress(NoHitsWarning):  # A filter may turn the warning into an exception.
+            warnings.warn(message, NoHitsWarning, stacklevel=3)

@@ -10,7 +10,7 @@ from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.pods import io_options
 from argosy.deploy.chaos.pods.clock_skew import build_clock_skew
-from argosy.deploy.chaos.pods.injected import InjectedPodFault
+from argosy.deploy.chaos.pods.injected import InjectedPodFault, undo
 from argosy.deploy.chaos.pods.selectors import parse_peers, parse_target
 from argosy.deploy.chaos.pods.waiting import APPLY_TIMEOUT_S, explain_no_effect, is_decided, wait_for
 from argosy.kinds.chaos.group import API_VERSION
@@ -61,8 +61,8 @@ class PodChaos:
     HTTP faults select messages by `path`, `method`, `request_headers`, `code`, `response_headers` and `percent`.
     Their `direction` is `ingress` (requests to the pods) by default, and their `stage` is `request` or `response`.
 
-    Network, DNS, HTTP, volume and endpoint faults count their hits. Healing one that hit nothing issues a
-    `NoHitsWarning`, or with `must_hit=True` raises `FaultNeverFired`. `must_hit=False` accepts it silently.
+    Network, DNS, HTTP, volume and endpoint faults count their hits. Healing one that nothing reached raises
+    `FaultNeverFired`, unless `must_hit` is false. With `must_hit=True`, so does one whose hits could not be counted.
 
     Each method returns once the fault has taken effect, and raises `FaultError` if it cannot, or matches no pod.
     """
@@ -216,7 +216,7 @@ class PodChaos:
         metadata: JsonObject = {"generateName": f"pod-{next(iter(effect), 'fault').lower()}-"}
         manifest = {"apiVersion": API_VERSION, "kind": "PodFault", "metadata": metadata, "spec": spec}
         if (must_hit := options.get("must_hit")) is not None:
-            if not hits.unit_of(manifest):
+            if must_hit and not hits.unit_of(manifest):
                 raise FaultError("this kind of fault counts no hits, so omit must_hit")
             metadata["annotations"] = {hits.MUST_HIT_ANNOTATION: str(bool(must_hit)).lower()}
         fault = self._objects.create(manifest, dry_run=self._dry_run)
@@ -248,7 +248,7 @@ class PodChaos:
         finally:
             if not is_kept:
                 with contextlib.suppress(FaultError):
-                    InjectedPodFault(self._objects, fault).heal()
+                    undo(self._objects, fault)
 
 
 def _reject_unknown(options: Options, known: type) -> None:

@@ -22,6 +22,15 @@ def report_healed(objects: FaultObjects, fault: JsonObject) -> None:
         warnings.warn(escape_controls(text), stacklevel=4)
 
 
+def undo(objects: FaultObjects, fault: JsonObject) -> JsonObject | None:
+    """Heal a PodFault, and return its last version, or None if it was already gone."""
+    if not (deleted := objects.delete(fault)):
+        return None
+    final = objects.wait_until_healed(deleted)
+    report_healed(objects, final)
+    return final
+
+
 class InjectedPodFault:
     """A fault on pods. Use it as a context manager to heal it on exit, or call `heal`."""
 
@@ -59,15 +68,11 @@ class InjectedPodFault:
         """Undo the fault and wait until that is done. This does nothing if it is already healed.
 
         If the fault had lapsed, the running pytest test fails at its end. Outside pytest, a warning is issued.
-        If it hit nothing, this issues a `NoHitsWarning`, or raises `FaultNeverFired` if `must_hit` was true.
+        Raises `FaultNeverFired` if it hit nothing, unless `must_hit` was false.
         """
-        self._heal(None)
-
-    def _heal(self, error: BaseException | None) -> None:
-        if deleted := self._objects.delete(self.fault):
-            final = self._objects.wait_until_healed(deleted)
-            report_healed(self._objects, final)
-            report_misses(find_misses([final]), error)
+        __tracebackhide__ = True
+        if final := undo(self._objects, self.fault):
+            report_misses(find_misses([final]), self._objects.on_unraised_miss)
 
     def _latest(self) -> JsonObject | None:
         return self._final.fault or self._objects.get(self.fault)
@@ -75,8 +80,9 @@ class InjectedPodFault:
     def __enter__(self) -> InjectedPodFault:
         return self
 
-    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
-        self._heal(error)
+    def __exit__(self, *_: object) -> None:
+        __tracebackhide__ = True
+        self.heal()
 
     def __repr__(self) -> str:
         return f"<{pod_faults.describe(self.fault)}>"

@@ -87,11 +87,14 @@ class Rules:
 
         The message counts as one hit of each fault that gets to act on it.
         """
-        selected = [
-            rule
-            for rule in self._on(traffic)
-            if rule.matches(request, response) and self._rng.random() * 100 < rule.options["percent"]
-        ]
+        selected = []
+        for rule in self._on(traffic):
+            if not rule.matches(request, response):
+                continue
+            if self._rng.random() * 100 < rule.options["percent"]:
+                selected.append(rule)
+            else:
+                self._hits.mark_traffic(rule.injection_id)
         acting = set()
         for rule in selected:
             acting.add(rule.injection_id)

@@ -130,7 +130,8 @@ class NetworkEffect:
         devices = {name: key for (key, _), name in links.shapers.items()}
         listing = _list_rules(has_netem=bool(devices))
         _count_hits([*previous.injections, *working], listing)
-        unused = nft_counters.read_packets(listing).keys() - set(map(rules.counter_name, working))
+        used = {name for each in working for name in rules.list_counters(each)}
+        unused = nft_counters.read_packets(listing).keys() - used
         self._save(_Applied(working, devices))
         if unused:
             run_command(["nft", "-f", "-"], [f"delete counter inet {rules.TABLE} {name}" for name in unused])
@@ -187,6 +188,8 @@ def _count_hits(injections: list[Injection], listing: str) -> None:
     counters, readings = HitCounters(counted), nft_counters.read_packets(listing)
     for each in counted:
         counters.follow(each.id, readings.get(rules.counter_name(each), 0))
+        if readings.get(nft_counters.name_for_seen(rules.counter_name(each))):
+            counters.mark_traffic(each.id)
         if rules.counter_name(each) not in readings:
             counters.mark_incomplete(each.id)
 

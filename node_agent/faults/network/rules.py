@@ -29,6 +29,7 @@ from typing import Final
 from argosy.base.well_known import POD_BRIDGE
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import shapes
+from argosy.pod_network import nft_counters
 
 TABLE: Final = "argosy-faults"
 MARK_MASK: Final = 0xF3000000
@@ -70,7 +71,7 @@ def build_transactions(
     peer_lists = {each.peers for each in injections if each.peers is not None}
     sets = {_set_name(peers, version): (peers, version) for peers in peer_lists for version in _PROTOCOLS}
     filling = [f"add table {table}"]
-    filling += [f"add counter {table} {name}" for name in filter(None, map(counter_name, injections))]
+    filling += [f"add counter {table} {name}" for each in injections for name in list_counters(each)]
     for name, (peers, version) in sets.items():
         if name not in old_sets:
             filling += _add_set(name, f"type ipv{version}_addr; flags interval", _merge(peers, version))
@@ -89,6 +90,14 @@ def counter_name(injection: Injection) -> str:
     """Return the name of an injection's counter, which outlasts changes of the rules. The relay counts for DNS."""
     is_counted = injection.hits_path and "dnsError" not in injection.effects
     return f"hits-{hashlib.sha256(injection.id.encode()).hexdigest()[:16]}" if is_counted else ""
+
+
+def list_counters(injection: Injection) -> list[str]:
+    """Return the names of an injection's counters: that of its hits and, for a random loss, of all that it sees."""
+    if not (name := counter_name(injection)):
+        return []
+    is_random = shapes.only_drops(injection) and shapes.shape_of(injection).loss.percent < 100
+    return [name, nft_counters.name_for_seen(name)] if is_random else [name]
 
 
 def _replace_rules(injections: Sequence[Injection], links: NetemLinks, live_set: str, exits_set: str) -> list[str]:
@@ -175,9 +184,9 @@ def _actions(injection: Injection, priority: str, bit: int) -> list[str]:
     count = f'counter name "{name}" ' if (name := counter_name(injection)) else ""
     if shapes.only_drops(injection):
         steps = round(shapes.shape_of(injection).loss.percent * LOSS_RESOLUTION / 100)
-        return [
-            ("" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} ") + f"{count}drop"
-        ]
+        seen = "".join(f'counter name "{each}" ' for each in list_counters(injection)[1:])
+        chance = "" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} "
+        return [f"{seen}{chance}{count}drop"]
     mark = CONTENT_MARK if shapes.needs_content(injection) else HEADERS_MARK
     to_relay = f"meta mark set meta mark | {mark | bit:#x}"
     if priority and not bit:

@@ -39,12 +39,17 @@ class Action(NamedTuple):
     """Whether the call counts as a hit, whatever its outcome."""
 
 
+SPARED: Final = Action(edit=lambda _result: False)
+"""Stands for a call that a rule selects, but that chance has spared."""
+
+
 def choose_action(rule: Rule, stop: Stop, rng: Rng) -> Action | None:
     """Return what a rule does to a system call, if anything. Raises OSError for an invalid descriptor or address."""
     first = stop.accesses[0]
     is_chosen = rng.random() * 100 < rule.percent
     if rule.attributes:
-        return _override_attributes(rule, stop) if is_chosen and rule.affects(stop.container) else None
+        action = _override_attributes(rule, stop) if rule.affects(stop.container) else None
+        return SPARED if action and not is_chosen else action
     if "statfs" in first.methods and ALLOCATE in rule.methods and rule.covers(stop.container, first.path):
         return Action(edit=functools.partial(_hide_free_space, stop))
     if not any(rule.selects(stop.container, access) for access in stop.accesses):
@@ -52,7 +57,7 @@ def choose_action(rule: Rule, stop: Stop, rng: Rng) -> Action | None:
     if rule.mistake and stop.name in mistakes.COPYING_CALLS:
         return Action(errno=errno.EINVAL)  # Programs then fall back to read and write, whose data can be reached.
     if not is_chosen:
-        return None
+        return SPARED
     return _make_mistake(rule.mistake, stop, rng) if rule.mistake else Action(rule.latency_s, rule.errno, is_hit=True)
 
 

@@ -15,7 +15,7 @@ from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.tracing import ptrace
 from argosy.node_agent.faults.tracing.containers import Container
 from argosy.node_agent.faults.volume import calls
-from argosy.node_agent.faults.volume.actions import Action, Stop, choose_action
+from argosy.node_agent.faults.volume.actions import SPARED, Action, Stop, choose_action
 from argosy.node_agent.faults.volume.paths import read_proc_link
 from argosy.node_agent.faults.volume.rules import ALLOCATE, Rule
 
@@ -141,12 +141,14 @@ class Interceptor:
         if not (accesses := calls.find_accesses(tid, name, arguments)):
             return None
         stop = Stop(tid, container, name, arguments, accesses)
-        actions = {
-            key: each for key, rule in self.rules.items() if (each := choose_action(rule, stop, self._host.rng))
-        }
-        for key, action in actions.items():
-            if action.is_hit:
-                self._counters.add(key)
+        actions = {}
+        for key, rule in self.rules.items():
+            if (action := choose_action(rule, stop, self._host.rng)) is SPARED:
+                self._counters.mark_traffic(key)
+            elif action:
+                actions[key] = action
+                if action.is_hit:
+                    self._counters.add(key)
         return _Hit(name, self._host.clock.monotonic(), actions) if actions else None
 
     def report_denial(self, container: Container) -> None:

@@ -174,7 +174,10 @@ def test_a_copy_with_its_own_disks_survives_faults_alone(name: str, keep, cluste
         Cluster.start(nodes=1, stores=1, flags=flags, node_disk="512Mi", store_disk="256Mi", kubectl=cluster_kubectl)
     )
     install(original, tmp_path)
-    with original.chaos.delay("node-1", delay_ms=1), pytest.raises(CommandFailed, match="it has active faults"):
+    with (
+        original.chaos.delay("node-1", delay_ms=1, must_hit=False),
+        pytest.raises(CommandFailed, match="it has active faults"),
+    ):
         original.argosy("template save", name)
     original.argosy("template save", name, "--no-start", timeout_s=300)
     first = keep(Cluster.from_template(name, kubectl=cluster_kubectl))

@@ -58,9 +58,7 @@ def test_a_lost_response_resets_the_http2_stream_and_is_recorded(api: Cluster, t
     assert [line["key"] for line in lines if line.get("user") == firing["user"] and "op" in line] == [firing["key"]]
 
 
-def test_a_fault_that_never_fired_fails_its_block_or_warns_when_the_test_ends(
-    api: Cluster, request: pytest.FixtureRequest
-) -> None:
+def test_a_fault_that_never_fired_fails_wherever_it_is_healed(api: Cluster, request: pytest.FixtureRequest) -> None:
     with (
         warnings.catch_warnings(action="ignore", category=ApiWarning),
         pytest.raises(FaultNeverFired, match="never fired: nothing matched; the API server does not serve podz"),
@@ -69,12 +67,15 @@ def test_a_fault_that_never_fired_fails_its_block_or_warns_when_the_test_ends(
         pass
     with api.chaos.api(user="nobody", status=500, must_fire=False):
         pass
+    with pytest.raises(FaultNeverFired):
+        api.chaos.api(user="nobody", status=500).heal()
+    api.chaos.api(user="nobody", status=500, must_hit=False)
     api.chaos.api(user="nobody", watch_drop=True, id="left")
     teardown = fixtures.heal_faults.__wrapped__(request)
     next(teardown)
-    with pytest.warns(pytest.PytestWarning, match="API fault left .* never fired") as caught:
+    with pytest.raises(pytest.fail.Exception, match=r"^API fault left .* never fired.*$"):
         next(teardown, None)
-    assert (len(caught), api.get("apifaults")["items"], clusters.api_faults) == (1, [], [])
+    assert (api.get("apifaults")["items"], clusters.api_faults) == ([], [])
 
 
 def test_a_grpc_client_is_selected_by_its_user_agent(api: Cluster) -> None:
@@ -106,5 +107,5 @@ def test_the_guides_manifest_applies_and_the_command_needs_only_a_kubeconfig(api
         api.get("pods")
     listed = json.loads(chaos("status", "-o", "json"))["faults"]
     assert {fault["id"]: fault["fired"] for fault in listed} == {"throttle": 0, "all": 1}
-    assert chaos("heal").count("Healed: ") == 2
+    assert chaos("heal", "--no-must-hit").count("Healed: ") == 2
     assert api.get("pods")["items"] == []

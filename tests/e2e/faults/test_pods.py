@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.chaos import FaultError, NoHitsWarning, ProbeReport
+from argosy.chaos import FaultError, FaultNeverFired, ProbeReport
 from argosy.testing import Cluster, CommandFailed
 from tests.e2e import namespaces
 from tests.root import ROOT
@@ -82,11 +82,11 @@ def test_faults_count_their_hits_and_explain_a_miss(servers: Cluster) -> None:
     ):
         report = measure(servers, "web")
     assert (abort.hits, idle.hits) == (report.lost, 0)
-    with pytest.warns(NoHitsWarning, match="no request reached port 8080 of the pods; use the container's port"):
+    with pytest.raises(FaultNeverFired, match="no request reached port 8080 of the pods; use the container's port"):
         servers.chaos.pod.http_abort("service/web", port=8080, **HERE).heal()
     servers.argosy("chaos pod dns-error", "web", "-n", NAMESPACE, "--select-once")
     with pytest.raises(CommandFailed, match="hit no DNS response"):
-        servers.argosy("chaos heal", "--must-hit")
+        servers.argosy("chaos heal")
     assert servers.get("podfaults")["items"] == []
 
 

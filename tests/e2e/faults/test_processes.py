@@ -222,7 +222,7 @@ def test_faults_outlive_the_supervisor_and_heal_without_it(pair: Cluster) -> Non
     pair.eventually(
         lambda: [fault.kind for fault in pair.chaos.active()], equals=["partition"], what="its time is over"
     )
-    assert "Healed: node-1 | etcd-1." in pair.argosy("chaos heal")
+    assert "Healed: node-1 | etcd-1." in pair.argosy("chaos heal", "--no-must-hit")
     said = pair.argosy("up", "--node-disk", "2Gi", check=False)
     assert "already exists with a different --node-disk" in said
     pair.argosy("up", "--no-uplink", "--node-disk", "768Mi")

@@ -90,7 +90,7 @@ def test_a_long_delay_blocks_neither_a_pause_nor_deletion(cluster: Cluster, runt
         {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": name}, "handler": runtime}
     )
     add_pod(cluster, name, "while :; do echo >>/data/log; sleep 0.02; done", runtimeClassName=name)
-    delay = cluster.chaos.pod.io_delay(name, delay_ms=600_000, methods=["write"], **DATA)
+    delay = cluster.chaos.pod.io_delay(name, delay_ms=600_000, methods=["write"], must_hit=False, **DATA)
     with cluster.chaos.pod.pause(name, **HERE):
         delay.heal()
         error = cluster.chaos.pod.io_error(name, methods=["mkdir"], **DATA)
@@ -100,6 +100,6 @@ def test_a_long_delay_blocks_neither_a_pause_nor_deletion(cluster: Cluster, runt
         with cluster.chaos.pod.pause(name, **HERE):
             delay.heal()
         cluster.eventually(lambda: shell(cluster, name, "wc -c /data/log") != size)
-        with cluster.chaos.pod.io_delay(name, delay_ms=600_000, **DATA):
+        with cluster.chaos.pod.io_delay(name, delay_ms=600_000, must_hit=False, **DATA):
             cluster.kubectl("delete", "pod", name, "-n", NAMESPACE)
     cluster.delete("runtimeclass", name)

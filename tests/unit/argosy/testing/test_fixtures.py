@@ -25,9 +25,9 @@ def tell(*what):
         print(json.dumps(what), file=file)
 
 class Chaos:
-    def __init__(self, name, on_lapse):
+    def __init__(self, name, on_lapse, on_miss):
         self.name = name
-        self.on_lapse = on_lapse
+        self.on_lapse, self.on_miss = on_lapse, on_miss
     def kill(self, target):
         tell("killed", self.name, target)
     def heal(self):
@@ -160,3 +160,22 @@ def test_lapse_fails_only_its_own_test_unless_that_is_marked(pytester: pytest.Py
     result.stdout.fnmatch_lines(
         ["*of test_lapsed*", "fault a lapsed for 2 s", "*PytestWarning: fault b lapsed for 3 s"]
     )
+
+
+def test_a_miss_fails_a_test_that_passed_and_only_warns_one_that_failed(pytester: pytest.Pytester) -> None:
+    tests = """
+    def test_passed(cluster):
+        cluster.chaos.on_miss("fault a hit nothing")
+
+    def test_failed(cluster):
+        cluster.chaos.on_miss("fault b hit nothing")
+        assert False
+
+    def test_next(cluster):
+        pass
+    """
+    pytester.makeconftest(CONFTEST)
+    pytester.makepyfile(tests)
+    result = pytester.runpytest_inprocess("-p", "no:cacheprovider")
+    result.assert_outcomes(passed=2, failed=1, errors=1)
+    result.stdout.fnmatch_lines(["*of test_passed*", "fault a hit nothing", "*NoHitsWarning: fault b hit nothing"])

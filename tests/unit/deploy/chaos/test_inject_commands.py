@@ -49,7 +49,7 @@ def test_groups_are_cut_off_from_each_other(
     commands.partition(groups=text, name=layout.name)
     assert active_partition_groups(layout) == [groups]
     assert " | ".join(", ".join(group) for group in groups) in capsys.readouterr().out
-    commands.heal(name=layout.name)
+    commands.heal(must_hit=False, name=layout.name)
     Chaos(layout.name).partition(groups=[part.strip(",").split(",") for part in text.split(":")])
     assert active_partition_groups(layout) == [groups], "from Python it is the same"
 

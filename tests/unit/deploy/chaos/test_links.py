@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.chaos import FaultNeverFired, NoHitsWarning
+from argosy.chaos import FaultNeverFired
 from argosy.cli.faults.report import fault_to_json
 from argosy.deploy.chaos import delay_relay_processes, inject, journal, lapses, links
 from argosy.deploy.chaos.api import Chaos
@@ -253,7 +253,6 @@ def test_lapses_are_repaired_and_reported(layout: Layout, chaos: Chaos) -> None:
     assert len(lapses.read_notices(layout)) == 2
 
 
-@pytest.mark.filterwarnings("error::argosy.chaos.NoHitsWarning")
 def test_each_fault_counts_only_its_own_hits(layout: Layout, chaos: Chaos) -> None:
     idle = chaos.partition("node-1", peers=["cp-1"])
     with chaos.partition("etcd-1", peers=["etcd-2"], one_way=True) as cut, open_udp(layout, "etcd-1") as sender:
@@ -265,15 +264,21 @@ def test_each_fault_counts_only_its_own_hits(layout: Layout, chaos: Chaos) -> No
         with chaos.delay("cp-1", delay_ms=1, direction="ingress") as slow:
             assert can_connect(layout, "etcd-2", "cp-1")
     assert cut.hits == 3 and lossy.hits
-    with pytest.warns(NoHitsWarning, match="hit no packet") as caught:
+    with pytest.raises(FaultNeverFired, match="hit no packet"):
         idle.heal()
-    assert (idle.hits, caught[0].filename) == (0, __file__) and slow.hits
+    assert idle.hits == 0 and slow.hits
     with chaos.partition("node-1", peers=["etcd-1"], must_hit=True):
         assert is_cut_off(layout, "node-1", "etcd-1"), "only the requests for its address are dropped"
 
 
+def test_packets_that_a_random_loss_spared_are_not_a_miss(layout: Layout, chaos: Chaos) -> None:
+    with chaos.loss("etcd-1", percent=0.001, peers=["etcd-2"]) as lossy:
+        assert can_connect(layout, "etcd-1", "etcd-2")
+    assert lossy.hits == 0
+
+
 def test_a_fault_that_must_hit_fails_even_after_it_has_expired(layout: Layout, chaos: Chaos) -> None:
-    chaos.partition("node-1", peers=["cp-1"], for_s=0.1, must_hit=True)
+    chaos.partition("node-1", peers=["cp-1"], for_s=0.1)
     assert wait_until(lambda: not journal.list_faults(layout), CONNECT_TIMEOUT_S)
     with pytest.raises(FaultNeverFired, match=r"node-1 \| cp-1\) hit no packet"):
         Chaos(layout.name).heal()

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from argosy.chaos import FaultNeverFired, NoHitsWarning
-from argosy.deploy.chaos.hits.misses import find_misses, report_misses
+from argosy.deploy.chaos.hits.misses import Miss, find_misses, report_misses
 from argosy.deploy.chaos.pods.waiting import wait_until_healed
 from argosy.node_agent.faults.hit_counters import HitCounters, HitFiles
 from argosy.objects import meta
@@ -53,16 +53,38 @@ async def test_fault_that_expires_without_a_hit_says_so_everywhere(world: World,
     lines = [each["text"] for each in fault_lines.derive(0, before, final, is_change=True)]
     assert events == lines[:1] == [f"fault f {text}"]
     (miss,) = find_misses([final])
-    with pytest.warns(NoHitsWarning, match=text) as caught:
-        report_misses([miss, miss._replace(must_hit=False)])
-    assert [each.filename for each in caught] == [__file__]
+    report_misses([miss._replace(must_hit=False)])
     with pytest.raises(FaultNeverFired, match=text):
-        report_misses([miss._replace(must_hit=True)])
-    report_misses([miss._replace(must_hit=True)], error := KeyError())
-    assert error.__notes__ == [miss.text]
+        report_misses([miss])
 
 
-@pytest.mark.filterwarnings("error::argosy.chaos.NoHitsWarning")
+@scene(with_world)
+async def test_traffic_that_chance_spared_is_not_a_miss(world: World, *, tmp_path: Path) -> None:
+    counters = await start_counting(world, tmp_path)
+    counters.mark_traffic(world.injector.active[0].id)
+    final = await heal(world)
+    assert (meta.status(final)["hits"], hits.describe_miss(final), find_misses([final])) == (0, "", [])
+
+
+@pytest.mark.parametrize(
+    ("trigger", "matched", "is_miss"),
+    [({}, 0, True), ({"probability": 0.1}, 0, True), ({"probability": 0.1}, 1, False), ({"nth": 3}, 2, True)],
+)
+def test_an_api_fault_may_miss_only_by_chance(trigger: JsonObject, matched: int, is_miss: bool) -> None:
+    spec = {"trigger": trigger, "effect": {"status": {"code": 500}}}
+    fault = {"kind": "ApiFault", "metadata": {"name": "f"}, "spec": spec, "status": {"fired": 0, "matched": matched}}
+    assert [miss.is_failure for miss in find_misses([fault])] == [True] * is_miss
+
+
+def test_a_miss_does_not_replace_another_exception() -> None:
+    with pytest.warns(NoHitsWarning, match="hit nothing"), pytest.raises(KeyError) as caught:
+        try:
+            raise KeyError
+        finally:
+            report_misses([Miss("it hit nothing", True, None)])
+    assert caught.value.__notes__[0].startswith("it hit nothing. ")
+
+
 @scene(with_world)
 async def test_count_that_no_node_reports_is_unknown_and_fails_only_a_fault_that_must_hit(world: World) -> None:
     await world.add_pod("web-0")
