@@ -21,7 +21,7 @@ inputs:
     description: The file that gets the cluster's context. Empty is the job's own kubeconfig.
     required: false
   node_image:
-    description: kind's node image, whose tag selects the Kubernetes version. The log says when it cannot.
+    description: kind's node image, whose tag selects the Kubernetes version. The step fails if it cannot.
     required: false
   kubernetes_version:
     description: The Kubernetes version, such as 1.34. It overrides node images.
@@ -37,9 +37,8 @@ inputs:
     required: false
     default: "false"
   strict_version:
-    description: Fail instead of warning if the node image names a Kubernetes version that Argosy does not serve.
+    description: With false, a node image of a version that Argosy does not serve gets the nearest one, and no error.
     required: false
-    default: "false"
   registry:
     description: Start a registry on the runner's loopback, from which nodes pull.
     required: false

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import sys
@@ -16,7 +17,7 @@ from argosy.base import optional_dependencies, well_known
 from argosy.base.errors import UserError
 from argosy.host import RealClock
 from argosy.testing import leftovers
-from argosy.testing.clusters import Cluster, build_up_flags
+from argosy.testing.clusters import Cluster, Word, build_up_flags
 from argosy.testing.failures import CommandFailed, should_hide_traceback
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
 from argosy.testing.ownership import clusters_of, heal_after
@@ -113,7 +114,7 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         return
     leftovers.remove_leftovers()
     name = options.cluster_name or (f"{KEPT_CLUSTER_NAME}-{worker}".rstrip("-") if options.keep_cluster else "")
-    exists = bool(name) and _cluster_exists(name, options)
+    exists = bool(name) and _cluster_exists(name, options, cluster_flags)
     if exists and cluster_flags:
         add_summary_note(pytestconfig, f"cluster {name!r} already existed, so `cluster_flags` had no effect")
     if worker and options.cluster_name and not exists:
@@ -202,7 +203,7 @@ def note_limitation(rootless: Cluster, config: pytest.Config) -> None:
             add_summary_note(config, f"`cluster` {limitation}")
 
 
-def _cluster_exists(name: str, options: PluginOptions) -> bool:
+def _cluster_exists(name: str, options: PluginOptions, flags: Sequence[str]) -> bool:
     """Return whether a cluster called `name` exists on this machine.
 
     Fail the test if the name is invalid, or if the existing cluster does not match `--argosy-cluster`,
@@ -225,6 +226,8 @@ def _cluster_exists(name: str, options: PluginOptions) -> bool:
     if config is not None and options.kubernetes_version not in ("", config.kubernetes_version):
         flag = f"--argosy-kubernetes-version={options.kubernetes_version}"
         pytest.fail(f"{flag}: cluster {name!r} runs Kubernetes {config.kubernetes_version}", pytrace=False)
+    if config is not None and not options.kubernetes_version:
+        _check_version_flags(name, config.kubernetes_version, flags)
     if config is not None and options.upstream_timing and not config.upstream_timing:
         pytest.fail(f"--argosy-upstream-timing: cluster {name!r} was created without it", pytrace=False)
     if config is not None and not config.api_only:
@@ -235,3 +238,24 @@ def _cluster_exists(name: str, options: PluginOptions) -> bool:
         if options.store_disk and not config.store_disk_bytes:
             pytest.fail(f"--argosy-store-disk: the etcd members of cluster {name!r} have no disks", pytrace=False)
     return config is not None
+
+
+def _check_version_flags(name: str, running: str, flags: Sequence[str]) -> None:
+    """Fail the test if `cluster_flags` ask for another Kubernetes version than an existing cluster runs."""
+    from argosy.deploy.config import file, node_image
+
+    values = dict(list_flag_values(flags))
+    try:
+        wanted = node_image.select_version(values.get("--kubernetes-version", ""), values.get("--image", ""))
+        if not wanted and "--config" in values:
+            wanted = file.load_settings(values["--config"], skip=True).flag_values.get("kubernetes_version", "")
+    except (UserError, ValueError, OSError) as error:
+        raise pytest.fail.Exception(f"`cluster_flags`: {error}", pytrace=False) from None
+    if wanted not in ("", running):
+        pytest.fail(f"`cluster_flags` ask for Kubernetes {wanted}, but cluster {name!r} runs {running}", False)
+
+
+def list_flag_values(flags: Sequence[Word]) -> list[tuple[str, str]]:
+    """Return each flag with the word that follows it or its `=`."""
+    words = [word for flag in map(os.fspath, flags) for word in (flag.split("=", 1) if flag[:1] == "-" else [flag])]
+    return [(flag, value) for flag, value in itertools.pairwise(words) if flag.startswith("-")]

@@ -57,6 +57,8 @@ RELEASE_CHANGES: Final = {
     "RecordedLikeKind": ReleaseChange("0.7.0"),
     # Earlier clusters stored a Corefile with a TTL of 5 seconds, which their next start raises unless it was edited.
     "UpstreamDnsTtl": ReleaseChange("0.8.0"),
+    # Earlier releases ran another version than a node image named, and the same command must still start them.
+    "StrictVersion": ReleaseChange("0.8.0"),
 }
 
 UNRECORDED_VERSION: Final = "1.36"

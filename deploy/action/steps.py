@@ -297,6 +297,8 @@ def main() -> None:
     """Install Argosy and start the cluster. Raises StepError on error."""
     flags, name, kubectl = up_flags(), get_cluster_name(), kubectl_version()
     get_boolean_input("ignore_failed_clean")
+    if get_input("strict_version").lower() == "false":
+        os.environ["ARGOSY_STRICT_VERSION"] = "0"  # A pinned earlier release would reject --no-strict-version.
     is_install_only, argosy = get_boolean_input("install_only"), install()
     has_kind = install_kind(argosy.parent)
     for each in filter(get_input, INPUTS_WITHOUT_EFFECT):

@@ -172,6 +172,8 @@ class _Reader:
         first = self._roles.index(CONTROL_PLANE_ROLE)
         patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]), self._roles.count(CONTROL_PLANE_ROLE))
         nodes = self._apply_patches(patches, first)
+        if (patched := patches.cluster.version) and patched[1] != self._version:
+            report.add_note(patched[0], node_image.describe_substitute(f"v{patched[1]}", self._version))
         features.check_runtime_config(
             report, self._lists("runtimeConfig") + patches.cluster.runtime_config, self._version
         )

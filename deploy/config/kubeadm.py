@@ -86,6 +86,8 @@ class ClusterPatch:
     networking: dict[str, str] = field(default_factory=dict)
     proxy_mode_path: FieldPath = ("networking", "kubeProxyMode")
     """Where the file sets kube-proxy's mode."""
+    version: tuple[FieldPath, str] | None = None
+    """Where a patch asks for a Kubernetes version, and which."""
     api_names: list[str] = field(default_factory=list)
     audit_policy: str = ""
     scheduler_config: str = ""
@@ -152,6 +154,8 @@ class KubeadmPatchReader:
                 self._found.add_note(here, NO_EFFECT_NOTE)
             elif key == "featureGates" and isinstance(value, dict):
                 self._found.add_note(here, NO_EFFECT_NOTE)
+            elif key == "kubernetesVersion" and (named := re.search(r"\d+\.\d+", str(value))):
+                self.cluster.version = here, named[0]
             elif key in _WITHOUT_EFFECT.split():
                 if key != "metadata":
                     self._found.add_note(here, NO_EFFECT_NOTE)

@@ -81,7 +81,7 @@ def select_version(version: str, image: str, cluster_name: str = "") -> str:
 
 
 def is_mismatch(note: str) -> bool:
-    """Return whether a note holds a warning from `describe_mismatch`."""
+    """Return whether a note holds a warning from `describe_substitute`."""
     return "whatever image is named" in note
 
 
@@ -89,7 +89,12 @@ def describe_mismatch(image: str, version: str) -> str:
     """Return a warning if a cluster of this version is not what the image names, or else an empty string."""
     if image_version(image) == version:
         return ""
+    return describe_substitute(image, version)
+
+
+def describe_substitute(requested: str, version: str) -> str:
+    """Return the warning that a cluster has `version`, although an image or a setting asks for another."""
     return (
-        f"{image}: this is Kubernetes {version}, whatever image is named; a cluster has one version, and only "
-        f"kindest/node from v{versions.VERSIONS[0]} to v{versions.VERSIONS[-1]} selects it"
+        f"{requested}: the cluster gets Kubernetes {version}, whatever image is named; a cluster has one version, "
+        f"and only kindest/node from v{versions.VERSIONS[0]} to v{versions.VERSIONS[-1]} selects it"
     )

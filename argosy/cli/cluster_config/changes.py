@@ -278,7 +278,8 @@ def drop_unusable_file_settings(existing: ClusterConfig, options: UpOptions) -> 
     options, where they cause an error.
     """
     has_defaults = (existing.kubernetes_version, existing.feature_gates) == (releases.UNRECORDED_VERSION, ())
-    were_obeyed = existing.features.enabled["VersionFromFiles"] and not has_defaults
+    enabled = existing.features.enabled
+    were_obeyed = enabled["StrictVersion"] or (enabled["VersionFromFiles"] and not has_defaults)
     if were_obeyed and releases.has_version(existing.created_by, options.kubernetes_version):
         return options
     try:

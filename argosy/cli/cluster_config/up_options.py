@@ -166,13 +166,13 @@ class UpOptions:
         typer.Option(help="kind's node image, whose tag selects the Kubernetes version."),
     ] = ""
     strict_version: Annotated[
-        bool,
+        bool | None,
         typer.Option(
-            "--strict-version",
             envvar="ARGOSY_STRICT_VERSION",
-            help="Fail instead of warning if a node image names a version that the cluster would not have.",
+            help="Fail if a node image names a version that the cluster would not have, which is the default, or "
+            "else run the nearest version.",
         ),
-    ] = False
+    ] = None
     wait: WaitOption = ""
     kubeconfig: KubeconfigOption = ""
     skip_unsupported: Annotated[

@@ -13,7 +13,12 @@ from typing import Final
 from argosy.cli.clusters.flag_parser import FlagParser
 from argosy.cli.options import program_name
 
-OWN_CREATE_FLAGS: Final = ("--skip-unsupported", "--strict-version", "--disable-network-policy")
+OWN_CREATE_FLAGS: Final = (
+    "--skip-unsupported",
+    "--strict-version",
+    "--no-strict-version",
+    "--disable-network-policy",
+)
 FLAGS: Final = {
     "create cluster": ("--config", "--image", "--wait", "--kubeconfig", "--retain", *OWN_CREATE_FLAGS),
     "delete cluster": ("--kubeconfig",),

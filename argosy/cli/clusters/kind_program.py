@@ -115,6 +115,7 @@ def _create_cluster(given: Namespace) -> None:
     if name in cluster.list_clusters():
         raise UserError(f'failed to create cluster: node(s) already exist for a cluster with the name "{name}"')
     flags += ["--strict-version"] if given.strict_version else []
+    flags += ["--no-strict-version"] if given.no_strict_version else []
     flags += ["--disable-network-policy"] if given.disable_network_policy else []
     flags += [f"--image={image}" for image in given.image[-1:] if image]
     flags += [f"--wait={wait}" for wait in given.wait[-1:] if not re.fullmatch(r"0[smh]?", wait)]

@@ -99,15 +99,15 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None, *, is_quiet
     from argosy.deploy.spec.layout import Layout
 
     has_version_flags = bool(options.kubernetes_version or options.feature_gates)
-    options = _apply_image(options)
+    typed, options = options, _apply_image(options)
     file_settings = _load_file_settings(options)
-    _check_versions(options, file_settings.notes)
     options = changes.merge_file_options(
         replace(options, name=options.name or file_settings.name or DEFAULT_NAME), file_settings
     )
     registries, objects = _registries(options, file_settings), manifests.read_manifests(options.manifests or ())
     layout, progress = Layout(options.name), Progress()
     known = cluster.load_config(layout)
+    _check_versions(typed, options.kubernetes_version, file_settings.notes, known)
     if known is not None and not has_version_flags:
         options = changes.drop_unusable_file_settings(known, options)
     restore_marker.clear_interrupted_restore(layout)
@@ -226,26 +226,40 @@ def _print_chosen_ports(options: UpOptions, config: ClusterConfig) -> None:
 
 
 def _apply_image(options: UpOptions) -> UpOptions:
-    """Return the options with the version that `--image` selects, and print a note if it names another one."""
+    """Return the options with the version that `--image` selects."""
     if not options.image:
         return options
     from argosy.deploy.config import node_image
 
     name = options.name or ("" if options.config else DEFAULT_NAME)  # A file may name the cluster.
     version = node_image.select_version(options.kubernetes_version, options.image, name)
-    if note := node_image.describe_mismatch(options.image, version):
-        _check_versions(options, [f"--image {note}"])
-        _print_note(f"--image {note}")
     return replace(options, kubernetes_version=version)
 
 
-def _check_versions(options: UpOptions, notes: Sequence[str]) -> None:
-    """Raise ValueError with `--strict-version` if a note says that a node image's version is not served."""
-    if options.strict_version:
-        from argosy.deploy.config import node_image
+def _check_versions(typed: UpOptions, version: str, file_notes: Sequence[str], known: ClusterConfig | None) -> None:
+    """Raise ValueError if `--image` or a file asks for another version than the cluster gets, and nobody chose that.
 
-        if note := next(filter(node_image.is_mismatch, notes), ""):
-            raise ValueError(f"--strict-version: {note}; name such an image, or drop the option")
+    `--kubernetes-version` overrides `--image`, and either overrides the file, which only causes a note.
+    """
+    if not typed.image and not file_notes:
+        return
+    from argosy.deploy.config import node_image
+
+    mismatch = typed.image and node_image.describe_mismatch(typed.image, version)
+    of_flag, of_file = [f"--image {mismatch}"] if mismatch else [], list(filter(node_image.is_mismatch, file_notes))
+    if typed.strict_version is not None:
+        problems = [*of_flag, *of_file] if typed.strict_version else []
+    elif typed.kubernetes_version or (known is not None and not known.features.enabled["StrictVersion"]):
+        problems = []
+    else:
+        problems = of_flag if typed.image else of_file
+    if problems:
+        raise ValueError(
+            f"{problems[0]}. Ask for such a version, or accept the substitute with --no-strict-version or "
+            "ARGOSY_STRICT_VERSION=0"
+        )
+    for note in of_flag:
+        _print_note(note)
 
 
 def _print_note(note: str) -> None:

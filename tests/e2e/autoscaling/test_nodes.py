@@ -40,7 +40,7 @@ apiVersion: kind.x-k8s.io/v1alpha4
 networking: {podSubnet: 10.10.0.0/16, serviceSubnet: 10.11.0.0/16}
 nodes:
 - role: control-plane
-  image: kindest/node:v1.27.3
+  image: kindest/node:v1.33.1
   kubeadmConfigPatches:
   - |
     kind: InitConfiguration

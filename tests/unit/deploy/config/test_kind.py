@@ -234,7 +234,7 @@ def test_enabling_an_alpha_or_beta_api_is_reported_and_does_not_stop_the_cluster
 def test_other_kubernetes_version_warns_once() -> None:
     wanted = read("nodes: [{image: 'kindest/node:v1.27.3'}, {role: worker, image: 'kindest/node:v1.27.3'}]")
     (note,) = wanted.notes
-    assert note.startswith("kind.yaml line 3, nodes[0].image: kindest/node:v1.27.3: this is Kubernetes 1.")
+    assert note.startswith("kind.yaml line 3, nodes[0].image: kindest/node:v1.27.3: the cluster gets Kubernetes 1.")
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,9 @@ def test_gates_do_not_change_while_a_process_runs(stored, monkeypatch, probe) ->
         version_flags.apply_at_start(stored, "", ["ImageVolume=true"])
 
 
-@pytest.mark.parametrize("existing", [ClusterConfig("a"), OLD, OLD.with_gates(["EnvFiles=false"])])
+@pytest.mark.parametrize(
+    "existing", [ClusterConfig("a", created_by="0.7.0"), OLD, OLD.with_gates(["EnvFiles=false"])]
+)
 def test_a_cluster_from_before_versions_still_starts_with_its_file(existing, capsys) -> None:
     options = UpOptions(kubernetes_version="1.34", feature_gates=[GATE])
     assert changes.drop_unusable_file_settings(existing, options) == UpOptions(feature_gates=[GATE])
@@ -71,6 +73,7 @@ def test_a_cluster_from_before_versions_still_starts_with_its_file(existing, cap
 def test_a_cluster_with_its_own_version_gets_all_settings_of_its_file(stored) -> None:
     options = UpOptions(kubernetes_version="1.34", feature_gates=[GATE])
     assert changes.drop_unusable_file_settings(stored, options) == options
+    assert changes.drop_unusable_file_settings(ClusterConfig("a"), options) == options
 
 
 def test_joining_machines_read_the_version() -> None:

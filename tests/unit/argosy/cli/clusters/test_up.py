@@ -330,8 +330,8 @@ def test_like_kind_is_one_node_and_the_class_standard(up: Up, monkeypatch: pytes
     [
         ("--wait 5m --image kindest/node:v1.36.1@sha256:00", "", 300),
         ("--wait 0s", "--wait 0s: `up` always waits until every node is Ready, up to 120 s.", 120),
-        ("--image kindest/node:v1.31.0", "--image kindest/node:v1.31.0: this is Kubernetes 1.33, whatever", 120),
-        ("--image mine/node:v1.36.0", "--image mine/node:v1.36.0: this is Kubernetes 1.36, whatever", 120),
+        ("--image kindest/node:v1.31.0 --no-strict-version", "v1.31.0: the cluster gets Kubernetes 1.33, wh", 120),
+        ("--image mine/node:v1.36.0 --no-strict-version", "v1.36.0: the cluster gets Kubernetes 1.36, wh", 120),
     ],
 )
 @pytest.mark.usefixtures("up")
@@ -460,7 +460,8 @@ def test_an_image_that_is_not_served_gets_the_nearest_version_unless_the_cluster
 ) -> None:
     monkeypatch.setattr(up_command, "_ensure_storage_class", lambda *_: None)
     text = f"kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: [{{image: '{image}'}}]\n"
-    assert up(f"--image {image}").kubernetes_version == up(configured(text)).kubernetes_version == version
+    for flags in (f"--image {image}", configured(text)):
+        assert up(f"{flags} --no-strict-version").kubernetes_version == version
     existing = ClusterConfig("unit", kubernetes_version="1.35")
     monkeypatch.setattr(node_image.cluster, "load_config", lambda _: existing)
     assert up_command._apply_image(UpOptions("unit", image=image)).kubernetes_version == "1.35"
@@ -468,15 +469,17 @@ def test_an_image_that_is_not_served_gets_the_nearest_version_unless_the_cluster
     assert settings.flag_values["kubernetes_version"] == "1.35"
 
 
-def test_a_version_that_is_not_served_is_a_note_an_annotation_or_an_error(
+def test_a_version_that_is_not_served_is_an_error_unless_a_substitute_is_accepted(
     up: Up, configured: Callable[..., str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     image = "kindest/node:v1.25.3"
     file = configured(f"kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: [{{image: '{image}'}}]\n")
     for flags in (f"--image {image}", file):
-        with pytest.raises(ValueError, match=f"--strict-version: .*{image}"):
-            up(f"{flags} --strict-version")
-    assert up("--image kindest/node:v1.34.0 --strict-version").kubernetes_version == "1.34"
+        with pytest.raises(ValueError, match=f"{image}.*--no-strict-version or ARGOSY_STRICT_VERSION=0"):
+            up(flags)
+    monkeypatch.setattr(up_command, "_ensure_storage_class", lambda *_: None)
+    assert up(f"{file} --image kindest/node:v1.34.0").kubernetes_version == "1.34", "as in kind, the flag overrides"
+    monkeypatch.setenv("ARGOSY_STRICT_VERSION", "0")
     for in_actions, prefix in (("", "Note: "), ("true", "::warning::")):
         monkeypatch.setenv("GITHUB_ACTIONS", in_actions)
         for flags in (f"--image {image}", file):
@@ -486,3 +489,22 @@ def test_a_version_that_is_not_served_is_a_note_an_annotation_or_an_error(
 
 def test_network_policy_can_be_disabled(up: Up) -> None:
     assert up("--disable-network-policy").flags["proxy"] == ["--no-network-policy"]
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        "nodes: [{image: 'kindest/node:v1.35.0'}, {role: worker, image: 'kindest/node:v1.34.0'}]",
+        "kubeadmConfigPatches: ['{kind: ClusterConfiguration, kubernetesVersion: v1.27.3}']",
+    ],
+)
+def test_a_file_cannot_ask_for_a_second_version(up: Up, configured: Callable[..., str], settings: str) -> None:
+    with pytest.raises(ValueError, match="a cluster has one version"):
+        up(configured(f"kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n{settings}\n"))
+
+
+def test_only_a_cluster_of_an_earlier_release_starts_with_an_image_that_is_not_served() -> None:
+    typed = UpOptions(image="kindest/node:v1.27.3")
+    up_command._check_versions(typed, "1.33", (), ClusterConfig("a", kubernetes_version="1.33", created_by="0.7.0"))
+    with pytest.raises(ValueError, match="--no-strict-version"):
+        up_command._check_versions(typed, "1.33", (), ClusterConfig("a", kubernetes_version="1.33"))
