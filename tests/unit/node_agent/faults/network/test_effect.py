@@ -177,6 +177,7 @@ def test_hits_are_counted_across_changes_and_injectors(lab: Lab, tmp_path: Path)
             ("cut", PARTITION, ADDRESSES["far"]),
             ("slow", DELAY, ADDRESSES["b"]),
             ("idle", PARTITION, ("10.7.0.1",)),
+            ("spared", {"loss": {"percent": 0.0001}}, ADDRESSES["b"]),
         )
     ]
     for active in (faults, faults[:2], faults[:1], faults):
@@ -185,7 +186,8 @@ def test_hits_are_counted_across_changes_and_injectors(lab: Lab, tmp_path: Path)
         far.send(b"lost")
         transit_s(near, near_server)
     lab.apply()
-    assert files.collect({"cut", "slow", "idle"}) == {"cut": Hits(4), "slow": Hits(3), "idle": Hits(0)}
+    counts = {"cut": Hits(4), "slow": Hits(3), "idle": Hits(0), "spared": Hits(0, saw_traffic=True)}
+    assert files.collect(counts) == counts
 
 
 def test_jitter_loss_duplicates_and_bandwidth(lab: Lab) -> None:

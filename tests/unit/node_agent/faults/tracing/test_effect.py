@@ -14,9 +14,11 @@ from pathlib import Path
 import pytest
 
 from argosy.node_agent.faults.effect import Outcome
+from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.tracing import ptrace, worker
 from argosy.node_agent.faults.volume import calls
 from argosy.node_agent.faults.volume.rules import ALLOCATE
+from argosy.objects.chaos.hits import Hits
 from tests.unit.node_agent.faults.traced_pod import EIO, WRITE, Pod, running_pod, wait_until
 
 
@@ -228,4 +230,4 @@ def test_calls_that_chance_spares_are_not_hits(pod: Pod) -> None:
     assert pod.hits("a") == [0]
     failed = int(pod.run(f"[attempt({WRITE!r}) for _ in range(100)].count('EIO')"))
     assert 0 < failed < 100
-    assert pod.hits("a") == [failed]
+    assert HitFiles(str(pod.root)).collect(["a"]) == {"a": Hits(failed, saw_traffic=True)}
