@@ -108,6 +108,15 @@ def decode_text(file: str, data: bytes, max_bytes: int = MAX_FILE_BYTES) -> str:
         raise ConfigFileError(f"{_place(file, error)}: {error.problem}") from None
 
 
+def decode_for_search(data: bytes) -> str:
+    """Decode a file that is only searched for words, and may be no valid text. All its lines end in a line feed."""
+    try:
+        text = yaml_io.decode_text(data)
+    except yaml_io.YamlError:
+        text = data.replace(b"\0", b"").decode(errors="replace")
+    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
 def parse_documents(file: str, text: str) -> list[Document]:
     """Parse `text` and return its non-empty documents. Raises ConfigFileError, as `iter_documents` does."""
     return list(iter_documents(file, text))

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy import yaml_io
+from argosy.config_file.documents import decode_for_search
 from argosy.objects.types import JsonObject
 
 CHART_FILE: Final = "Chart.yaml"
@@ -51,7 +52,7 @@ def _list_dependencies(file: Path) -> list[JsonObject]:
 
 def _read(file: Path) -> JsonObject:
     try:
-        data = yaml_io.load(file.read_text(encoding="utf-8", errors="replace"))
+        data = yaml_io.load(decode_for_search(file.read_bytes()))
     except (yaml_io.YamlError, OSError):
         return {}  # Helm reports it, unless the file is optional.
     return data if isinstance(data, dict) else {}

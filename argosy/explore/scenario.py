@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from argosy.config_file.documents import decode_for_search
 from argosy.explore import rendering
 from argosy.explore.settings import Action, SetupError
 from argosy.explore.suites import chainsaw, kuttl
@@ -146,7 +147,7 @@ def _read_file(file: Path, name: str, generated: Counter[str], *, can_delete: bo
             "pass a kuttl or Chainsaw test's directory as --scenario"
         )
     is_deletion = can_delete and bool(_DELETE.search(name))
-    if file.is_file() and b"generateName" in file.read_bytes().replace(b"\0", b""):  # UTF-16 has zero bytes.
+    if file.is_file() and "generateName" in decode_for_search(file.read_bytes()):
         found = rendering.read_file(file, None if is_deletion else generated)
         found.sort(key=lambda item: item.obj["kind"] not in reading.KINDS_APPLIED_FIRST)
     else:

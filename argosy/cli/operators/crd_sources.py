@@ -48,7 +48,8 @@ def _read(path: str) -> Iterator[tuple[str, bytes]]:
         yield "standard input", sys.stdin.buffer.read()
     elif Path(path).is_dir():
         for file in sorted(Path(path).rglob("*")):
-            if file.suffix.lower() in SUFFIXES and file.is_file():
+            is_hidden = any(part.startswith(".") for part in file.relative_to(path).parent.parts)
+            if file.suffix.lower() in SUFFIXES and file.is_file() and not is_hidden:
                 yield str(file), file.read_bytes()
     elif Path(path).exists():
         yield path, Path(path).read_bytes()

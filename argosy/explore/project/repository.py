@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.config_file.documents import MAX_FILE_BYTES
+from argosy.config_file.documents import MAX_FILE_BYTES, decode_for_search
 from argosy.explore.rendering import CHART_FILE, read_file
 from argosy.explore.settings import SetupError
 from argosy.sdk.manifests import reading
@@ -63,8 +63,8 @@ class Repository:
         file = self.root / path
         if not file.is_file() or not os.access(file, os.R_OK):
             return ""
-        with file.open(encoding="utf-8", errors="replace") as stream:
-            return stream.read(MAX_FILE_BYTES)
+        with file.open("rb") as stream:
+            return decode_for_search(stream.read(MAX_FILE_BYTES))
 
     def read_objects(self, path: Path) -> list[Manifest]:
         """Return a file's objects, or none if it is a template or no manifest at all."""

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from argosy.config_file.documents import decode_for_search
 from argosy.explore.settings import Action, SetupError
 from argosy.explore.suites.builder import TIMEOUT_S, Builder, Located, expand_when_run, reading, require_only
 from argosy.objects.types import JsonObject
@@ -18,7 +19,7 @@ from argosy.objects.types import JsonObject
 CHECK_FILE: Final = re.compile(r"(?:\d+[-_])?(assert|errors)(?:[-_.].*)?\.ya?ml", re.IGNORECASE)
 _STEP_FILE: Final = re.compile(r"(\d+)[-_].*\.ya?ml", re.IGNORECASE)
 _STEP_DIRECTORY: Final = re.compile(r"(\d+)-[^.]+")
-_OWN_KIND: Final = re.compile(rb"kind\W+Test(Step|Assert)\b")
+_OWN_KIND: Final = re.compile(r"kind\W+Test(Step|Assert)\b")
 _FIELDS: Final = {
     "TestStep": "apiVersion kind metadata apply assert error delete commands unitTest timeout",
     "TestAssert": "apiVersion kind metadata timeout commands collectors",
@@ -29,7 +30,7 @@ def is_test_file(file: Path) -> bool:
     """Return whether a file makes its directory a kuttl test."""
     if not _STEP_FILE.fullmatch(file.name) or not file.is_file():
         return False
-    return bool(CHECK_FILE.fullmatch(file.name) or _OWN_KIND.search(file.read_bytes()))
+    return bool(CHECK_FILE.fullmatch(file.name) or _OWN_KIND.search(decode_for_search(file.read_bytes())))
 
 
 def is_nested_check(file: Path) -> bool:
@@ -66,9 +67,9 @@ def _list_step_files(directory: Path) -> Iterator[tuple[int, str]]:
 
 def _reject_unused(directory: Path, files: list[str]) -> None:
     """Raise SetupError for a step of Argosy's own scenarios, which kuttl would silently skip."""
-    text = b"".join((directory / name).read_bytes() for name in files)
+    text = "".join(decode_for_search((directory / name).read_bytes()) for name in files)
     for file in directory.glob("[0-9]*"):
-        if file.suffix in (".sh", ".bash", ".json") and os.fsencode(file.name) not in text:
+        if file.suffix in (".sh", ".bash", ".json") and file.name not in text:
             raise SetupError(f"{file} is in a kuttl test, but no TestStep refers to it; add one, or remove the file")
 
 

@@ -81,7 +81,7 @@ def _list_files(path: str) -> list[str]:
         return [path]
     found = []
     for directory, directories, names in os.walk(path, onerror=_raise):
-        directories.sort()
+        directories[:] = sorted(name for name in directories if not name.startswith("."))
         for name in sorted(
             set(names) - {name.removesuffix(SKIP_SUFFIX) for name in names if name.endswith(SKIP_SUFFIX)}
         ):

@@ -459,3 +459,12 @@ def test_a_status_counts_only_if_the_api_server_keeps_it(root: Path, status: str
     write(root, {"examples/the-simple-one.yaml": sample})
     project = inference.infer(root, Configuration())
     assert len(project.settings.actions[0].objects) == (2 if has_subresource else 1)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-32"])
+def test_a_sample_is_found_in_every_encoding_that_can_be_applied(tmp_path: Path, encoding: str) -> None:
+    text = "apiVersion: example.com/v1\r\nkind: App\r\nmetadata: {name: a}\r\n"
+    (tmp_path / "app.yaml").write_bytes(text.encode(encoding))
+    repository = Repository(tmp_path)
+    (path,) = repository.find_mentions(["App"])
+    assert [each.name for each in repository.read_objects(path)] == ["a"]

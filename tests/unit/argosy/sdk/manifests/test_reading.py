@@ -22,9 +22,12 @@ def test_namespaces_and_crds_are_applied_first(tmp_path: Path) -> None:
     (tmp_path / "z.json").write_text(f'{{"apiVersion": "v1", "kind": "List", "items": [{secret}]}}')
     (tmp_path / "off.yaml").write_text(WIDGET)
     (tmp_path / "off.yaml.skip").touch()
+    (tmp_path / "b" / ".old").mkdir()
+    (tmp_path / "b" / ".old" / "a.yaml").write_text(WIDGET)
     (tmp_path / "notes.txt").write_text("none")
     found = reading.read([str(tmp_path)])
     assert [item.obj["kind"] for item in found] == ["Namespace", "CustomResourceDefinition", "Widget", "Secret"]
+    assert len(reading.read([tmp_path / "b" / ".old"])) == 1
     assert found[1].where == f"{tmp_path}/a.yaml line 5"
 
 
