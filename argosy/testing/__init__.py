@@ -6,8 +6,9 @@
 
 pytest loads the plugin in every project that has Argosy installed. The `cluster` fixture runs `argosy up` in its own
 namespaces, without outbound network access, and removes the cluster when the test session ends, even if tests fail.
-Without root it runs `argosy up --api-only`, whose nodes only simulate containers. Tests that need real containers
-then fail, or are skipped with `--argosy-containers=skip`. `--argosy-cluster=nodes` starts a rootless cluster instead.
+Without root it runs `argosy up --api-only`, which has no nodes. Tests that need pods then fail, or are skipped with
+`--argosy-containers=skip`. `--argosy-cluster=nodes` starts a rootless cluster instead, and `--argosy-cluster=api`
+adds hollow nodes, which only simulate containers.
 """
 
 import sys as _sys

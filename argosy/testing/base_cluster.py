@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -10,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.testing.commands import COMMAND_TIMEOUT_S
-from argosy.testing.failures import CommandFailed, WaitTimeout, should_hide_traceback
+from argosy.testing.failures import CommandFailed, NoContainers, WaitTimeout, should_hide_traceback
 from argosy.testing.steps import record_as_step
 
 if TYPE_CHECKING:
@@ -181,11 +182,15 @@ class BaseCluster(ABC):
             try:
                 value = check()
                 if value == equals if equals is not _ANY else value:
+                    self._check_pod_wait((check, equals, what), None)
                     return value
                 problem = repr(value) if equals is _ANY else f"got {value!r}, expected {equals!r}"
+            except NoContainers:
+                raise
             except (AssertionError, ApiError, KeyError, IndexError) as error:
                 problem = error if isinstance(error, AssertionError | ApiError) else repr(error)
             now = self._clock.monotonic()
+            self._check_pod_wait((check, equals, what), math.inf if now - began >= timeout_s else now - began)
             if now - began >= timeout_s:
                 message = f"{what or getattr(check, '__name__', 'check')}: timed out after {timeout_s:g} s: {problem}"
                 raise WaitTimeout("\n\n".join((message, *self._diagnose_queried_objects())))
@@ -193,6 +198,12 @@ class BaseCluster(ABC):
                 self._wait_for_change(self._poll_interval_s(now - began), now - attempt_started_s)
             else:
                 self._sleep(poll_s)
+
+    def _check_pod_wait(self, parts: Sequence[object], failed_for_s: float | None) -> None:  # noqa: B027  # optional
+        """Raise NoContainers if an attempt of `eventually` needs a pod that can never run.
+
+        `parts` describe what it waits for. `failed_for_s` is None if the attempt has succeeded.
+        """
 
     def _poll_interval_s(self, waited_s: float) -> float:
         return min(max(waited_s / 10, POLL_S), MAX_POLL_S)

@@ -18,7 +18,7 @@ import weakref
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn, TypeVar
 
 import pytest
 
@@ -94,7 +94,9 @@ class Cluster(BaseCluster):
         self.kubeconfig = kubeconfig
         self.kubectl_binary = kubectl_binary
         self.api_only = False
-        """Whether the nodes only simulate containers."""
+        """Whether the cluster runs no containers. Its nodes, if it has any, only simulate them."""
+        self._no_nodes_reason = ""
+        """Why the cluster has no nodes although nobody asked for that, and how to get some."""
         self.spawned: list[Spawned] = []
         """The programs from `spawn` that are running or that stopped during this test."""
         self.recording_problem = ""
@@ -285,6 +287,8 @@ class Cluster(BaseCluster):
         words = _texts(arguments)
         if words[:1] == ["delete"]:
             self._skip_namespace_delay(words[1:])
+        if self._no_nodes_reason and words[:1] in (["logs"], ["exec"], ["attach"], ["cp"], ["port-forward"]):
+            self.need_containers()
         line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *words]
         return run(
             line, stdin=stdin, environment=FAST_GO_ENV, timeout_s=timeout_s, check=check, typed=["kubectl", *words]
@@ -388,10 +392,22 @@ class Cluster(BaseCluster):
     def need_containers(self) -> None:
         """Raise NoContainers on an API-only cluster, or skip the test with `--argosy-containers=skip`."""
         if self.api_only:
-            reason = "this cluster is API-only, so it cannot run containers or inject faults other than API faults"
-            if self.skips:
-                pytest.skip(reason)
-            raise NoContainers(reason)
+            self._lack_containers(
+                "this cluster is API-only, so it cannot run containers or inject faults other than API faults"
+            )
+
+    def _lack_containers(self, problem: str) -> NoReturn:
+        message = ". ".join(filter(None, (problem, self._no_nodes_reason)))
+        if self.skips:
+            pytest.skip(message)
+        raise NoContainers(message)
+
+    def _check_pod_wait(self, parts: Sequence[object], failed_for_s: float | None) -> None:
+        if self._no_nodes_reason:
+            from argosy.testing.nodeless import guard
+
+            targets = [target for query in self._check_queries for target in query.targets]
+            guard.check_attempt(self, parts, targets, failed_for_s)
 
     @property
     def state(self) -> Path:

@@ -8,7 +8,7 @@ import json
 import os
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from typing import Final
 
 import pytest
@@ -89,8 +89,8 @@ def cluster_flags() -> Sequence[str]:
 def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: pytest.Config) -> Iterator[Cluster]:
     """Provide a cluster with three nodes and three etcd members for the session.
 
-    Without root's privileges it is API-only, unless `--argosy-cluster=nodes` asks for a rootless cluster. With
-    `--argosy-image`, it runs in Docker.
+    Without root's privileges it is API-only and has no nodes, unless `--argosy-cluster` asks for a rootless cluster
+    or for hollow nodes. With `--argosy-image`, it runs in Docker.
     """
     options, worker = (
         pytestconfig.stash[OPTIONS_STASH_KEY],
@@ -127,6 +127,8 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         else:
             running = plan_cluster(pytestconfig, cluster_flags).start(name, cluster_kubectl)
         stack.callback(running.leave if exists or options.keep_cluster else running.stop)
+        if running.api_only and not running.ask(lambda client: client.nodes.list()).items:
+            stack.enter_context(plan_cluster(pytestconfig, cluster_flags).guard(running))
         if os.geteuid() != 0 and not running.api_only:
             note_limitation(running, pytestconfig)
         if options.keep_cluster:
@@ -149,11 +151,35 @@ class NewCluster:
     node_disk: str
     store_disk: str
     network: str
+    no_nodes_reason: str = ""
+    """Why the cluster has no nodes although nobody asked for that, and how to get some."""
+
+    @property
+    def nodes(self) -> int:
+        """The number of nodes, unless `flags` choose another."""
+        return 0 if self.no_nodes_reason else 3
+
+    def guard(self, running: Cluster) -> contextlib.AbstractContextManager[None]:
+        """Return a context in which a wait for a pod fails at once, if the cluster lacks nodes."""
+        if not self.no_nodes_reason:
+            return contextlib.nullcontext()
+        from argosy.testing.nodeless.guard import guard_waits
+
+        return guard_waits(running, self.no_nodes_reason)
 
     def start(self, name: str, kubectl: str) -> Cluster:
         """Create the cluster, under a generated name if `name` is empty."""
         try:
-            return Cluster.start(name, kubectl=kubectl, **asdict(self))
+            return Cluster.start(
+                name,
+                nodes=self.nodes,
+                flags=self.flags,
+                kubectl=kubectl,
+                api_only=self.api_only,
+                node_disk=self.node_disk,
+                store_disk=self.store_disk,
+                network=self.network,
+            )
         except CommandFailed as error:
             if self.api_only and "needs a cluster with nodes" in str(error):
                 error.add_note(
@@ -165,35 +191,47 @@ class NewCluster:
     @property
     def up_flags(self) -> list[str]:
         """The flags with which `start` runs `argosy up`."""
-        return [*build_up_flags(3, 3, self.api_only, self.node_disk, self.store_disk, self.network), *self.flags]
+        kind = build_up_flags(self.nodes, 3, self.api_only, self.node_disk, self.store_disk, self.network)
+        return [*kind, *self.flags]
 
 
-def plan_cluster(config: pytest.Config, flags: Sequence[str]) -> NewCluster:
-    """Combine flags for `argosy up` with pytest's options, and note in the summary if that means API-only."""
+def plan_cluster(config: pytest.Config, flags: Sequence[str], *, api_only: bool = False) -> NewCluster:
+    """Combine flags for `argosy up` with pytest's options, and note in the summary if that leaves it no nodes."""
     options = config.stash[OPTIONS_STASH_KEY]
-    fallback = _explain_fallback() if options.cluster == "auto" and not options.image else ""
+    api_only = api_only or options.cluster == "api"
+    fallback = _explain_fallback(options) if options.cluster == "auto" and not (api_only or options.image) else ""
+    api_only = api_only or bool(fallback)
+    if "--hollow-nodes" in dict(list_flag_values(flags)):  # The flags have chosen.
+        fallback = ""
     if fallback:
         add_summary_note(config, fallback)
-    api_only = bool(fallback) or options.cluster == "api" or (options.cluster == "auto" and options.explores)
     # Omit the flag for IPv4, so that a config file in `cluster_flags` can choose another family.
     family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
     version = ("--kubernetes-version", options.kubernetes_version) if options.kubernetes_version else ()
     timing = ("--upstream-timing",) if options.upstream_timing else ()
     every = (*family, *map(os.fspath, flags), *version, *timing)
-    return NewCluster(every, api_only, options.node_disk, options.store_disk, options.network)
+    return NewCluster(every, api_only, options.node_disk, options.store_disk, options.network, fallback)
 
 
-def _explain_fallback() -> str:
-    """Return why this process gets an API-only cluster by default, or an empty string if it can run nodes."""
-    outcome = "so `cluster` was API-only and its nodes only simulated containers"
+def _explain_fallback(options: PluginOptions) -> str:
+    """Return why this process gets no nodes by default and how to get some, or "" if it gets real ones."""
     if sys.platform != "linux":
-        return f"not running on Linux, {outcome}; --argosy-image runs real nodes in Docker"
-    if os.geteuid() != 0:
-        return f"not running as root, {outcome}; --argosy-cluster=nodes starts a rootless cluster"
-    from argosy.deploy.linux import privileges
+        cause, real = "this is not Linux", "pass --argosy-image to run real ones in Docker"
+    elif os.geteuid() != 0:
+        cause, real = "pytest is not running as root", "run it as root, pass --argosy-cluster=nodes for rootless ones"
+    else:
+        from argosy.deploy.linux import privileges
 
-    missing = ", ".join(privileges.find_missing())
-    return missing and f"root lacks privileges ({missing}), {outcome}; a container needs --privileged for real nodes"
+        if missing := ", ".join(privileges.find_missing()):
+            cause, real = f"root lacks privileges ({missing})", "run the container with --privileged for real ones"
+        elif options.explores:
+            cause, real = "--argosy-explore makes it API-only", "pass --argosy-cluster=nodes for real ones"
+        else:
+            return ""
+    return (
+        f"The cluster has no nodes, because {cause}. For tests that need pods, {real}, pass --argosy-cluster=api for "
+        "hollow nodes, which only simulate containers, or skip those tests with --argosy-containers=skip"
+    )
 
 
 def note_limitation(rootless: Cluster, config: pytest.Config) -> None:
@@ -219,6 +257,8 @@ def _cluster_exists(name: str, options: PluginOptions, flags: Sequence[str]) -> 
     if config is not None and options.cluster not in ("auto", "api" if config.api_only else "nodes"):
         sort = "is API-only" if config.api_only else "has real nodes"
         pytest.fail(f"--argosy-cluster={options.cluster}: cluster {name!r} {sort}", pytrace=False)
+    if config is not None and config.api_only and not options.cluster_name:
+        _check_kept_nodes(name, bool(config.hollow_nodes), options, flags)
     requested_families = {"ipv6": {"IPv6"}, "dual": {"IPv4", "IPv6"}}.get(options.ip_family)
     if config is not None and requested_families not in (None, set(config.ip_families)):
         there = " and ".join(config.ip_families)
@@ -240,6 +280,14 @@ def _cluster_exists(name: str, options: PluginOptions, flags: Sequence[str]) -> 
     return config is not None
 
 
+def _check_kept_nodes(name: str, has_hollow_nodes: bool, options: PluginOptions, flags: Sequence[str]) -> None:
+    """Fail the test if an earlier run kept an API-only cluster whose hollow nodes do not match this run's choice."""
+    count = dict(list_flag_values(flags)).get("--hollow-nodes")
+    if has_hollow_nodes != (options.cluster == "api" if count is None else count != "0"):
+        sort = "has hollow nodes, which need --argosy-cluster=api" if has_hollow_nodes else "has no nodes"
+        pytest.fail(f"the kept cluster {name!r} {sort}; delete it with `argosy down --name {name}`", pytrace=False)
+
+
 def _check_version_flags(name: str, running: str, flags: Sequence[str]) -> None:
     """Fail the test if `cluster_flags` ask for another Kubernetes version than an existing cluster runs."""
     from argosy.deploy.config import file, node_image
@@ -257,5 +305,6 @@ def _check_version_flags(name: str, running: str, flags: Sequence[str]) -> None:
 
 def list_flag_values(flags: Sequence[Word]) -> list[tuple[str, str]]:
     """Return each flag with the word that follows it or its `=`."""
-    words = [word for flag in map(os.fspath, flags) for word in (flag.split("=", 1) if flag[:1] == "-" else [flag])]
+    texts = [os.fspath(flag) for flag in flags]
+    words = [word for text in texts for word in (text.split("=", 1) if text.startswith("-") else [text])]
     return [(flag, value) for flag, value in itertools.pairwise(words) if flag.startswith("-")]

@@ -16,8 +16,9 @@ from argosy.base.well_known import EXPLORE_SOCKET_ENV_VAR
 _CHOICES: Final = {
     "cluster": (
         ("auto", "nodes", "api"),
-        "Type of the `cluster` fixture: 'nodes' has real nodes, with or without root; 'api' is API-only; and "
-        "'auto' (default) has real nodes for a root with privileges, and with --argosy-image.",
+        "Type of the `cluster` fixture: 'nodes' has real nodes, with or without root; 'api' is API-only with "
+        "hollow nodes; and 'auto' (default) has real nodes for a root with privileges and with --argosy-image, and "
+        "otherwise none.",
     ),
     "containers": (
         ("fail", "skip"),

@@ -145,7 +145,7 @@ class Applier:
                 return await self._send(item, field_manager, force)
             except ApiError as error:
                 limit_s = min(
-                    self._timeout_s, _choose_retry_s(error, self._timeout_s if may_add_apis else BRIEF_RETRY_S)
+                    self._timeout_s, choose_retry_s(error, self._timeout_s if may_add_apis else BRIEF_RETRY_S)
                 )
                 if now_s() - began_s >= limit_s or self._client.is_closed():
                     raise
@@ -250,7 +250,7 @@ def _is_missing(error: ApiError, name: str) -> bool:
     return error.code == 404 and (error.status.get("details") or {}).get("name") == name
 
 
-def _choose_retry_s(error: ApiError, patience_s: float) -> float:
+def choose_retry_s(error: ApiError, patience_s: float) -> float:
     """Return how long to retry an apply. `patience_s` is for an API or webhook that may still be starting."""
     details = error.status.get("details") or {}
     if any(cause.get("reason") == "FieldManagerConflict" for cause in details.get("causes") or ()):

@@ -14,7 +14,7 @@ import os
 import re
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
@@ -99,12 +99,13 @@ def _provide_copy(
     builders, key = request.config.stash.setdefault(_BUILDERS, {}), (recipe, request.fixturename, *cluster_flags)
     if key not in builders:
         leftovers.remove_leftovers()
-        plan = plan_cluster(request.config, (*cluster_flags, *recipe.flags))
-        builders[key] = _Builder(recipe, replace(plan, api_only=True) if recipe.api_only else plan, request)
+        plan = plan_cluster(request.config, (*cluster_flags, *recipe.flags), api_only=recipe.api_only)
+        builders[key] = _Builder(recipe, plan, request)
     copy, begun_s = builders[key].start_copy(request, kubectl), RealClock.now()
     with contextlib.ExitStack() as stack:
         stack.callback(copy.stop)
         stack.enter_context(leftovers.hold_owner_lock(copy.name))
+        stack.enter_context(builders[key].plan.guard(copy))
         if request.node.get_closest_marker("containers"):
             copy.need_containers()
         if os.geteuid() != 0 and not copy.api_only:
@@ -117,7 +118,7 @@ class _Builder:
     """Makes sure that one template exists, in agreement with other pytest processes, and starts copies of it."""
 
     def __init__(self, recipe: _Recipe, plan: NewCluster, request: pytest.FixtureRequest) -> None:
-        self._recipe, self._plan, self._config = recipe, plan, request.config
+        self._recipe, self.plan, self._config = recipe, plan, request.config
         self._fixture = request.fixturename or recipe.set_up.__name__
         self._failure: BaseException | None = None
         self._in_use = contextlib.ExitStack()
@@ -216,9 +217,10 @@ class _Builder:
     def _build(self, request: pytest.FixtureRequest, kubectl: str) -> None:
         begun_s = RealClock().monotonic()
         with contextlib.ExitStack() as stack:
-            original = self._plan.start("", kubectl)
+            original = self.plan.start("", kubectl)
             stack.callback(original.stop)
             stack.enter_context(leftovers.hold_owner_lock(original.name))
+            stack.enter_context(self.plan.guard(original))
             try:
                 _, *names = inspect.signature(self._recipe.set_up).parameters
                 self._recipe.set_up(original, **{name: request.getfixturevalue(name) for name in names})

@@ -199,6 +199,6 @@ def test_pytest_plugin_works_without_root(user: UnprivilegedUser, tmp_path: Path
     done = user.run_command(*line, check=False)
     assert re.search(r"\b2 failed, 1 passed, 1 error in", done.stdout), done.stdout
     assert "was run" not in done.stdout
-    assert "not running as root, so `cluster` was API-only" in done.stdout
+    assert "has no nodes, because pytest is not running as root" in done.stdout
     skipped = user.run_command(*line, "--argosy-containers=skip").stdout
     assert re.search(r"\b1 passed, 3 skipped in", skipped), skipped

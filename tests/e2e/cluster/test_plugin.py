@@ -156,3 +156,34 @@ def test_the_cluster_has_the_ip_family_that_is_asked_for(project: Path) -> None:
     assert f"--argosy-ip-family=dual: cluster {name!r} has IPv6" in run_pytest(
         project, *words, "--argosy-ip-family=dual"
     )
+
+
+NODELESS_TESTS = """
+import subprocess
+import pytest
+
+@pytest.fixture(scope="session", autouse=True)
+def workloads(cluster):
+    cluster.kubectl("create", "job", "migrate", "--image=busybox:1.35", "--", "false")
+    cluster.kubectl("create", "deployment", "web", "--image=busybox:1.35")
+
+def test_needs_only_the_api(cluster):
+    cluster.wait("pods", "condition=PodScheduled=False", "-l", "app=web")
+
+def test_waits(cluster):
+    cluster.wait("job/migrate", "condition=Complete", timeout_s=3600)
+
+def test_waits_in_a_program(cluster):
+    subprocess.run([cluster.kubectl_binary, "--kubeconfig", cluster.kubeconfig, "rollout", "status", "deploy/web"])
+
+def test_waits_in_the_sdk(cluster):
+    cluster.ask(lambda client: client.deployments.wait_for_rollout("web"))
+"""
+
+
+def test_a_wait_for_a_pod_fails_at_once_unless_hollow_nodes_were_chosen(project: Path) -> None:
+    (project / "test_it.py").write_text(NODELESS_TESTS)
+    # Like a lack of privileges, exploring makes the cluster API-only.
+    said = run_pytest(project, "--argosy-cluster=auto", "--argosy-explore", "--argosy-keep=never", "--tb=line")
+    assert "3 failed, 1 passed" in said and "the test waits for pod default/migrate-" in said, said
+    assert "--argosy-cluster=nodes" in said and "--argosy-cluster=api for hollow nodes" in said

@@ -17,7 +17,7 @@ def test_plan(pytestconfig, monkeypatch):
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     privileges = importlib.import_module("argosy.deploy.linux.privileges")
     monkeypatch.setattr(privileges, "find_missing", lambda: ["CAP_SYS_ADMIN"])
-    print("api only:", plan_cluster(pytestconfig, ()).api_only)
+    print("api only:", plan_cluster(pytestconfig, ()).api_only, "nodes:", plan_cluster(pytestconfig, ()).nodes)
 """
 
 
@@ -27,7 +27,7 @@ def test_plan(pytestconfig, monkeypatch):
 def test_root_without_privileges_falls_back(pytester: pytest.Pytester, flag: str, falls_back: bool) -> None:
     pytester.makepyfile(PLAN)
     output = pytester.runpytest_inprocess("-s", "-p", "no:cacheprovider", flag).stdout.str()
-    assert f"api only: {falls_back}" in output
+    assert f"api only: {falls_back} nodes: {0 if falls_back else 3}" in output
     assert ("root lacks privileges (CAP_SYS_ADMIN)" in output) == falls_back
 
 
