@@ -54,8 +54,9 @@ RENAMED_TESTS = {"tests/e2e/api/test_grpc_page.py::test_node_creates_and_watches
 """Each has the first release in which it has another name."""
 REWORDED = {
     r"(?m)^(\d+)\. When (the operator .+\)), ([A-Z].+)$": r"\1. \3\n   This happens when \2.",
+    r"(?m)^\$ argosy chaos heal$": "$ argosy chaos heal --no-must-hit",
 }
-"""Turns the text output in a release's guides into today's wording, so that its content is still checked."""
+"""Gives a release's guides today's wording and the changelog's upgrade steps, so that they are still checked."""
 LOGGER = {
     "apiVersion": "v1",
     "kind": "Pod",

@@ -5,18 +5,55 @@ They depend only on contents, and not on times or absolute paths, so a new check
 
 from __future__ import annotations
 
-import ast
 import functools
 import glob
 import hashlib
 import os
+import shutil
+import subprocess
+import sysconfig
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal, NamedTuple
 
 from argosy.base import well_known
 
 _IGNORED_DIRS: Final = ("__pycache__", ".git", ".pytest_cache", ".mypy_cache", ".ruff_cache", "argosy-results")
+_INSTALLED_DIRS: Final = (sysconfig.get_path("stdlib"), os.path.join(well_known.IMPORT_ROOT, "argosy"))
+INSPECT_TIMEOUT_S: Final = 60.0
+
+
+class Input(NamedTuple):
+    """Something that a set-up has read."""
+
+    kind: Literal["path", "listing", "image", "doubt"]
+    name: str
+    """A file, directory or pattern; a directory whose names were listed; a local image; or why others are unknown."""
+
+    def digest(self, directory: Path) -> str:
+        """Return a digest of its present state, which is empty if it cannot be read. Paths start at `directory`."""
+        try:
+            if self.kind == "path":
+                return digest_files([self.name], directory)
+            if self.kind == "listing":
+                return digest_values(sorted(set(os.listdir(directory / self.name)).difference(_IGNORED_DIRS)))
+            return _read_image_id(self.name) if self.kind == "image" else ""
+        except (OSError, subprocess.SubprocessError):
+            return ""
+
+
+def _read_image_id(image: str) -> str:
+    from argosy.deploy.images.archives import CONTAINER_ENGINES
+
+    engine = next(filter(shutil.which, CONTAINER_ENGINES), CONTAINER_ENGINES[0])
+    line = [engine, "image", "inspect", "--format", "{{.Id}}", image]
+    return subprocess.run(line, capture_output=True, text=True, timeout=INSPECT_TIMEOUT_S, check=True).stdout
+
+
+def is_installed(path: Path) -> bool:
+    """Return whether a file belongs to Python, Argosy or an installed package, and not to the project."""
+    is_in_package = not {"site-packages", "dist-packages"}.isdisjoint(path.parts)
+    return is_in_package or any(map(path.is_relative_to, _INSTALLED_DIRS))
 
 
 def digest_values(*values: object) -> str:
@@ -59,19 +96,6 @@ def _digest_tree(top: Path) -> Iterator[tuple[str, str]]:
 def _digest_file(path: Path) -> str:
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
-
-
-def digest_module(source: bytes, kept: str) -> str:
-    """Return a digest of a module's code, apart from its comments and its tests. `kept` names no test."""
-    module = ast.parse(source)
-    module.body = [
-        node
-        for node in module.body
-        if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef)
-        or not node.name.startswith(("test_", "Test"))
-        or node.name == kept
-    ]
-    return digest_values(ast.unparse(module))
 
 
 @functools.cache

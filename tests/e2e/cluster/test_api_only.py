@@ -33,9 +33,12 @@ def cluster_kubectl():
 
 def test_a_workload(cluster):
     cluster.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
-    cluster.wait("deployment/web", "condition=Available")
+    cluster.wait("deployment/web", "jsonpath={{.status.replicas}}=2")
     with cluster.chaos.api(resource="secrets", status=500), pytest.raises(AssertionError, match="injected"):
         cluster.get("secrets")
+
+def test_a_pod(cluster):
+    cluster.wait("deployment/web", "condition=Available")
 
 def test_a_container(cluster):
     cluster.exec("web-0", "true")
@@ -197,8 +200,8 @@ def test_pytest_plugin_works_without_root(user: UnprivilegedUser, tmp_path: Path
     (tmp_path / "test_it.py").write_text(IN_PYTEST.format(kubectl=clients.newest_kubectl()) + own_port_fixture())
     line = [sys.executable, "-m", "pytest", "-rs", "-p", "no:cacheprovider", str(tmp_path)]
     done = user.run_command(*line, check=False)
-    assert re.search(r"\b2 failed, 1 passed, 1 error in", done.stdout), done.stdout
+    assert re.search(r"\b3 failed, 1 passed, 1 error in", done.stdout), done.stdout
     assert "was run" not in done.stdout
     assert "has no nodes, because pytest is not running as root" in done.stdout
     skipped = user.run_command(*line, "--argosy-containers=skip").stdout
-    assert re.search(r"\b1 passed, 3 skipped in", skipped), skipped
+    assert re.search(r"\b1 passed, 4 skipped in", skipped), skipped

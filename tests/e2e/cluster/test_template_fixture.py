@@ -41,9 +41,12 @@ def test_copy(FIXTURE, turn):
 class Project:
     def __init__(self, path: Path) -> None:
         self.path, self._fixture = path, f"app{RealRng().token(3).hex()}"
-        (path / "test_it.py").write_text(TESTS.replace("FIXTURE", self._fixture))
+        self.write_tests(TESTS)
         (path / "chart").mkdir()
         (path / "chart/word").write_text("one")
+
+    def write_tests(self, text: str) -> None:
+        (self.path / "test_it.py").write_text(text.replace("FIXTURE", self._fixture))
 
     def run(self, *words: str, expects: str = "1 passed") -> str:
         line = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *words]
@@ -118,3 +121,35 @@ def test_a_flag_for_real_nodes_is_traced_to_cluster_flags(project: Project) -> N
     (project.path / "conftest.py").write_text(fixture)
     printed = project.run("-k", "first", expects="1 error")
     assert "remove that flag from `cluster_flags`" in printed and "Could not save" not in printed
+
+
+UNDECLARED = """
+import pytest
+from argosy.testing import cluster_template
+
+@pytest.fixture(params=["first", "second"])
+def name(request):
+    return request.param
+
+@cluster_template(api_only=True)
+def FIXTURE(cluster, name):
+    with open("builds", "a") as file:
+        file.write("x")
+    cluster.kubectl("create", "configmap", name, "--from-file=chart/word")
+
+def test_copy(FIXTURE, name):
+    assert FIXTURE.get("configmap", name)["data"] == {"word": open("chart/word").read()}
+"""
+
+
+@pytest.mark.soak
+def test_parameters_and_files_that_nobody_declared_are_inputs(project: Project) -> None:
+    project.write_tests(UNDECLARED)
+    project.run("--argosy-template-cache=cache", expects="2 passed")
+    project.run("-k", "first")
+    project.remove_templates()
+    assert "was imported" in project.run("-k", "first", "--argosy-template-cache=cache")
+    assert project.count_builds() == 2
+    (project.path / "chart/word").write_text("two")
+    project.run("-k", "first", "--argosy-template-cache=cache")
+    assert (project.count_builds(), len(project.list_templates())) == (3, 1)

@@ -8,9 +8,7 @@ from pathlib import Path
 import pytest
 
 from argosy.testing import cluster_template
-from argosy.testing.templates.inputs import digest_files, digest_module
-
-MODULE = b"TAG = 1\n@cluster_template\ndef test_bed(cluster): use(TAG)\ndef test_one(test_bed): pass\n"
+from argosy.testing.templates.inputs import digest_files
 
 
 @pytest.mark.parametrize("pattern", ["chart", "chart/", "chart/**/*.yaml", "**"])
@@ -32,19 +30,6 @@ def test_only_names_and_contents_count(tmp_path: Path, pattern: str) -> None:
 def test_a_misspelled_file_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError, match="chrat matches no file"):
         digest_files(["chrat"], tmp_path)
-
-
-@pytest.mark.parametrize(
-    ("old", "new", "is_same"),
-    [
-        (b"pass", b"assert 1", True),
-        (b"\n", b"  # why\r\n", True),
-        (b"TAG = 1", b"TAG = 2", False),
-        (b"use(", b"other(", False),
-    ],
-)
-def test_a_modules_tests_and_comments_do_not_count(old: bytes, new: bytes, is_same: bool) -> None:
-    assert (digest_module(MODULE.replace(old, new), "test_bed") == digest_module(MODULE, "test_bed")) is is_same
 
 
 def test_a_set_up_function_that_would_never_run_is_rejected() -> None:
