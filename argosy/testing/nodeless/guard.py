@@ -13,8 +13,9 @@ import functools
 import os
 import subprocess
 import threading
-from collections.abc import Awaitable, Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol
 
 import pytest
 
@@ -28,20 +29,32 @@ from argosy.testing.nodeless.pod_waits import PodWait
 
 if TYPE_CHECKING:
     from argosy.client import Client
-    from argosy.testing.clusters import Cluster
     from argosy.testing.kubectl_get import ResourceTarget
 
 GRACE_S: Final = 2.0
 """How long a wait may last before it is checked, in case it only looked like one for a pod."""
 OPERATOR_GRACE_S: Final = 10.0
 """The same for a wait on an object that merely has pods named after it, because its operator may not need them."""
-_guarded: list[Cluster] = []
+_guarded: list[Guarded] = []
 _patch: Final = pytest.MonkeyPatch()
 __tracebackhide__ = should_hide_traceback
 
 
+class Guarded(Protocol):
+    """What this module needs of a `Cluster`."""
+
+    name: str
+    kubeconfig: Path
+    _no_nodes_reason: str
+
+    def ask(self, work: Callable[[Client], Coroutine[Any, Any, str]]) -> str:
+        """Call `work` with a client and return its result."""
+
+    def _lack_containers(self, problem: str) -> NoReturn: ...
+
+
 @contextlib.contextmanager
-def guard_waits(cluster: Cluster, reason: str) -> Iterator[None]:
+def guard_waits(cluster: Guarded, reason: str) -> Iterator[None]:
     """Guard the waits on a cluster for a `with` block. `reason` says why it has no nodes, and how to get some."""
     cluster._no_nodes_reason = reason
     if not _guarded:
@@ -55,7 +68,7 @@ def guard_waits(cluster: Cluster, reason: str) -> Iterator[None]:
             _patch.undo()
 
 
-def check(cluster: Cluster, wait: PodWait, *, has_succeeded: bool = False) -> None:
+def check(cluster: Guarded, wait: PodWait, *, has_succeeded: bool = False) -> None:
     """Fail or skip the test if it waits for a pod that cannot run, or succeeded because a DaemonSet has no pods."""
     if has_succeeded and not wait.has_daemon_sets:
         return
@@ -64,7 +77,7 @@ def check(cluster: Cluster, wait: PodWait, *, has_succeeded: bool = False) -> No
 
 
 def check_attempt(
-    cluster: Cluster, parts: Sequence[object], targets: Sequence[ResourceTarget], failed_for_s: float | None
+    cluster: Guarded, parts: Sequence[object], targets: Sequence[ResourceTarget], failed_for_s: float | None
 ) -> None:
     """Do as `check` does for an attempt of `eventually` that has read `targets`."""
     if failed_for_s is not None and failed_for_s < GRACE_S:
@@ -77,7 +90,7 @@ def check_attempt(
         check(cluster, wait, has_succeeded=failed_for_s is None)
 
 
-def _find_stuck(cluster: Cluster, wait: PodWait, *, has_pods: bool = True) -> str:
+def _find_stuck(cluster: Guarded, wait: PodWait, *, has_pods: bool = True) -> str:
     async def find(client: Client) -> str:
         if (await client.nodes.list()).items:  # The test has made its own.
             return ""
@@ -96,7 +109,7 @@ def _find_stuck(cluster: Cluster, wait: PodWait, *, has_pods: bool = True) -> st
         return ""
 
 
-def _check_all(clusters: list[Cluster], wait: PodWait, *, has_succeeded: bool) -> None:
+def _check_all(clusters: list[Guarded], wait: PodWait, *, has_succeeded: bool) -> None:
     for cluster in clusters:
         check(cluster, wait, has_succeeded=has_succeeded)
 
