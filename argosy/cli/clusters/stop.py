@@ -35,14 +35,15 @@ def stop(
     Objects, volumes and images are kept. Pod faults are healed, and pods get up to 30 seconds to terminate.
     """
     from argosy.base.well_known import cluster_name_flag
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.lifecycle.crash_safety import accidents, restart_check
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
     namespaces.enter_if_rootless(layout)
-    if not force and launch.is_running(layout):
+    # The processes of a killed supervisor live on.
+    if not force and (launch.is_running(layout) or cleanup.recorded_child_pids(layout)):
         restart_check.check_stop_loses_nothing(layout, launch.require_config(layout))
     if config := stop_cluster(layout):
         if lost := accidents.describe_lost_files(layout, config):

@@ -67,6 +67,7 @@ def save(
     saving.check_can_save(layout, config)
     if not allow_running_jobs:
         asyncio.run(jobs.wait_for_jobs(layout, config))
+        saving.check_can_save(layout, config)  # The wait may have taken minutes.
     try:
         _stop_and_save(layout, config, template, replace=replace)
     except KeyboardInterrupt:
