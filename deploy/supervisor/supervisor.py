@@ -527,9 +527,6 @@ class Supervisor:
     async def _shut_down(self) -> None:
         """Stop the controllers and scheduler, then the nodes, then etcd, and remove the namespaces and cgroups."""
         log.info("stopping")
-        if self.config.etcd_members and not self._removing:
-            with contextlib.suppress(OSError):  # If it was deleted, the members need it to save their data.
-                await asyncio.to_thread(os.mkdir, self.layout.stores_dir, 0o700)
         # If the cluster is being deleted, nodes need not wait for the controllers.
         least = NODE_STOP_ORDER if self._removing else 0
         groups: dict[int, list[Unit]] = {}

@@ -44,6 +44,7 @@ class FileGuard:
         """The paths that are lost and could not be written again yet."""
         self._disk = disk
         self._root = data_dir
+        self._parent = os.path.dirname(os.path.abspath(data_dir))
         self._wal, self._snapshots = storage
         self._small_files = small_files
         self._get_applied_index = get_applied_index
@@ -60,6 +61,11 @@ class FileGuard:
 
     async def check_before_exit(self) -> None:
         """Check every byte of the files, because this is the last chance to write them again."""
+        # Unlike the periodic check, this cannot get in the way of a deletion that is still running.
+        with contextlib.suppress(OSError):
+            if not self._disk.exists(self._parent) and self._disk.exists(above := os.path.dirname(self._parent)):
+                self._disk.makedirs(self._parent)
+                self._disk.sync_dir(above)
         self._check(is_thorough=True)
         if self._wal.is_lost:
             while self._wal.is_writing:  # noqa: ASYNC110  # It is one write, as a lost log starts no other.
@@ -93,10 +99,9 @@ class FileGuard:
 
     def _rewrite(self, lost: Sequence[str]) -> None:
         """Write the files again. The log comes last, because a member without it refuses to start after a crash."""
-        disk, wal = self._disk, self._wal
-        parent = os.path.dirname(os.path.abspath(self._root))
+        disk, wal, parent = self._disk, self._wal, self._parent
         if not disk.exists(self._root):
-            disk.listdir(parent)  # This fails if more is gone, which means that the whole cluster is being deleted.
+            disk.listdir(parent)  # This fails if more is gone, because the whole cluster may be being deleted.
         for name in ("wal", "snapshot"):
             disk.makedirs(f"{self._root}/{name}")
         disk.sync_dir(self._root)

@@ -247,11 +247,11 @@ def test_lost_records_keep_the_data_and_do_not_hide_the_processes(kept: Cluster)
     kept.argosy("up")
     assert_cluster_works(kept)
     # Remove the cluster's state while its processes are still running.
-    shutil.rmtree(kept.state, ignore_errors=True)  # a restarting etcd may recreate its directory
+    shutil.rmtree(kept.state, ignore_errors=True)  # a running etcd may recreate its directory
     assert not (kept.state / "cluster.json").exists()
     run_dir = Path("/run/argosy", kept.name)
     assert run_dir.is_dir()
-    # The supervisor writes there whenever it restarts a process, as it now does with etcd.
+    # The supervisor writes there whenever it restarts a process.
     kept.eventually(lambda: host.try_to_remove(run_dir), what="the run directory is removed")
     kept.argosy("down", "--force")
     shutil.rmtree(kept.state, ignore_errors=True)  # What was recreated there has no record, and so is kept.

@@ -174,3 +174,11 @@ async def test_a_member_that_cannot_write_its_files_keeps_its_data_and_acknowled
         root.parent.mkdir()
         await writing
         assert (stored_keys(config), member.status_errors()) == ([*KEYS, b"later"], [])
+
+
+@scene(real_time, 60)
+async def test_a_member_that_stops_creates_the_parent_of_its_directory_too(*, config: Config) -> None:
+    async with running(config) as member:
+        await put(member, *KEYS)
+        shutil.rmtree(Path(config.data_dir).parent)
+    assert stored_keys(config) == KEYS
