@@ -47,7 +47,7 @@ READ_ONLY = {
     "addons list", "chaos status", "clusters", "doctor", "export logs", "image list", "logs", "node list",
     "recording show", "service url", "status", "store get", "store keys", "store members", "store watch",
     "token list", "ui", "why", "help", "version", "container health", "container kubeconfig", "container recording",
-    "image cache list", "image store list", "template list",
+    "container secret-values", "image cache list", "image store list", "template list",
 }  # fmt: skip
 """The commands that change no cluster."""
 NOT_SWEPT = {
