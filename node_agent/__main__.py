@@ -57,6 +57,7 @@ from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.instrumented import instrument_channel
 from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.volumes.csi.source import LazyCsiManager
+from argosy.node_agent.volumes.loss_check import LossCheck
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.tasks import background
 from argosy.wire.http import StreamHttpClient
@@ -127,6 +128,7 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
             metrics,
             LazyCsiManager(config.root_dir, links, plugins, metrics),
             links,
+            LossCheck(config.root_dir, config.cluster_name, config.node_name),
         ),
         files=NodeFiles(
             config.root_dir,
@@ -145,6 +147,7 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
         tracer=tracer,
         local_path_dir=config.local_path_dir,
         pod_cgroup_dirs=cgroups.pod_cgroup_dirs,
+        process_starts=runtime.process_starts,
         lacks_cgroups=not cgroups.is_mounted,
         can_limit_swap=cgroups.can_limit_swap(),
         plugins=plugins,

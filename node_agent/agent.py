@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 
 from argosy import logs
 from argosy.client import Client
@@ -51,6 +51,7 @@ from argosy.node_agent.runtime.leaked_addresses import find_leaked_addresses, fr
 from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.runtime.shim_reaper import reap_shims
 from argosy.node_agent.runtime.shims import ShimManager
+from argosy.node_agent.volumes.local.backup_freeze import BackupFreezer
 from argosy.node_agent.volumes.local.copier import VolumeCopier
 from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolumeDirectory, single_node_scope
@@ -170,6 +171,10 @@ class NodeAgent:
         ]
         if self.machine.shims is not None:
             jobs.append(("shims", reap_shims(self.machine.runtime, self.machine.shims, self._wanted_containers)))
+        if (starts := self.machine.process_starts) is not None:
+            suspend_probes, lacks_cgroups = self.context.probes.suspend_all, self.machine.lacks_cgroups
+            backups = BackupFreezer(self._freezer, starts, suspend_probes, lacks_cgroups)
+            jobs.append(("backups", backups.run(self.config.root_dir)))
         if self.machine.local_path_dir:
             jobs.append(("local volumes", self._run_local_path()))
         if self.machine.plugins is not None:
@@ -212,6 +217,11 @@ class NodeAgent:
         shutdown.save_shutdown_times(machine.shutdown_store, machine.metrics, start_s, self._host.clock.now())
 
     # The pod workers' context
+
+    @functools.cached_property
+    def _freezer(self) -> PodFreezer:
+        machine, suspend_probes = self.machine, self.context.probes.suspend_probes
+        return PodFreezer(self._pod_informer.list, machine.cgroups.pod_uids, machine.pod_cgroup_dirs, suspend_probes)
 
     def _referenced_objects(self, informers: InformerFactory) -> ReferencedObjects:
         return ReferencedObjects(
@@ -353,25 +363,28 @@ class NodeAgent:
         await part.run()
 
     async def _run_local_path(self) -> None:
-        machine, root = self.machine, self.machine.local_path_dir
-        pods, probes = self._pod_informer, self.context.probes
-        copier = VolumeCopier(
-            root, PodFreezer(pods.list, machine.cgroups.pod_uids, machine.pod_cgroup_dirs, probes.suspend_probes)
-        )
+        root = self.machine.local_path_dir
+        copier = VolumeCopier(root, self._freezer)
         try:
             await copier.recover()
         except OSError as error:
             log.warning("cannot clean up after an interrupted volume copy", error=error)
-        await pods.wait_synced()
+        await self._pod_informer.wait_synced()
         local = LocalPathProvisioner(
             single_node_scope(self.config.node_name),
             LocalVolumeDirectory(root),
             self._host,
             self._client,
-            copier=copier,
+            self._remove_between_freezes,
+            copier,
         )
         local.watch_node(self._node_informer.add_handler)
         await local.run()
+
+    async def _remove_between_freezes(self, remove: Callable[[], None]) -> None:
+        """Remove a volume in a thread, at a time when no backup could save a part of it."""
+        async with self._freezer.lock:
+            await asyncio.to_thread(remove)
 
     async def _run_interruption(self) -> None:
         config = self.config

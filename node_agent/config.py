@@ -67,6 +67,7 @@ class Config:
     local_path_dir: str = option(
         "/var/lib/local-path", "directory for local-path volumes; empty: this node provisions none"
     )
+    cluster_name: str = option("argosy", "the cluster's name on this machine, for the commands that Events suggest")
     pod_log_dir: str = option("/var/log/pods", "directory for container logs")
     listen: str = option(
         "",

@@ -38,6 +38,7 @@ SOAK_GROUPS = (
     SoakGroup("damaged-files", _cluster_tests("damaged_files"), parts=3),
     SoakGroup("machines", _cluster_tests("firewall", "join", "join_ipv6", "planes", "planes_over_time")),
     SoakGroup("administered", _cluster_tests("administration")),
+    SoakGroup("backups", _cluster_tests("backup_under_writes", "lost_volumes")),
     SoakGroup("cluster", ("tests/e2e/cluster",)),
     SoakGroup("histories", ("tests/e2e/faults/test_histories.py",), parts=8),
     SoakGroup(

@@ -16,6 +16,8 @@ from argosy.base.syscalls import check_libc_result, libc
 
 PATH_ONLY_FLAGS: Final = getattr(os, "O_PATH", os.O_RDONLY) | os.O_NOFOLLOW | os.O_CLOEXEC
 """Flags for a descriptor that refers to a file of any type without opening it."""
+MIN_FILE_AGE_NS: Final = 2 * 10**9
+"""A file changed this recently could change again within one timestamp tick, so it is not copied ahead."""
 
 
 @contextlib.contextmanager

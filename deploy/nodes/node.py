@@ -52,7 +52,8 @@ BOOT_SCRIPT: Final = str(Path(__file__).with_name("boot.py"))
 NODE_PKI_DIR: Final = "/etc/kubernetes/pki"
 STATIC_POD_DIR: Final = "/etc/kubernetes/manifests"
 """The static pod directory. It is private to each node, as the host's belongs to another kubelet."""
-KUBELET_PKI_DIR: Final = "/var/lib/kubelet/pki"
+KUBELET_ROOT_DIR: Final = "/var/lib/kubelet"
+KUBELET_PKI_DIR: Final = f"{KUBELET_ROOT_DIR}/pki"
 NODE_LOG_DIR: Final = "/var/log/argosy"
 NETWORK_PROBLEM_FLAGS: Final = ("--network-problem-file", "/run/argosy/network-problem")
 """The flag for the file in which the proxy reports a network problem to the kubelet."""
@@ -142,12 +143,13 @@ def _kubelet_flags(
             "--runtime-endpoint",
             f"unix:{containerd.SOCKET_PATH}",
         ),
-        *("--root-dir", "/var/lib/kubelet", "--listen", join_host_port(place.ip, KUBELET_PORT)),
+        *("--root-dir", KUBELET_ROOT_DIR, "--listen", join_host_port(place.ip, KUBELET_PORT)),
         *("--server-certificate", f"{secrets.server}.crt", "--server-key", f"{secrets.server}.key"),
         *(["--rotate-certificates"] if secrets.is_self_renewed else []),
         *("--client-ca", f"{NODE_PKI_DIR}/ca.crt", "--node-cpus", f"{node.cpus:g}"),
         *("--node-memory-bytes", str(node.memory_bytes), "--cluster-dns", config.cluster_dns),
         *("--cluster-domain", config.cluster_domain, "--cgroup-root", CGROUP_ROOT),
+        *("--cluster-name", config.name),
         *(("--node-labels", ",".join(labels)) if labels else ()),
         *(("--register-with-taints", ",".join(node.taints)) if node.taints else ()),
         *(("--provider-id", node.provider_id) if node.provider_id else ()),

@@ -21,6 +21,7 @@ from argosy.node_agent.pod.static.sources import ManifestSource
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import ContainerStatus, Runtime
 from argosy.node_agent.runtime.leaked_addresses import AddressLeases
+from argosy.node_agent.runtime.process_starts import ProcessStarts
 from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
@@ -101,6 +102,8 @@ class Machine:
     """The directory for local-path volumes; empty disables the provisioner."""
     pod_cgroup_dirs: Callable[[str], list[str]] = field(default=lambda _pod_uid: [])
     """Returns a pod's cgroup directories in every hierarchy."""
+    process_starts: ProcessStarts | None = None
+    """Holds back the runtime's new processes while pods are frozen. It is None if containers are simulated."""
     lacks_cgroups: bool = False
     """Whether real containers run without cgroups, as in a rootless cluster to which none are delegated."""
     can_limit_swap: bool = False

@@ -28,6 +28,7 @@ from argosy.node_agent.runtime.cri_convert import (
     sandbox_status_from_proto,
     stats_from_proto,
 )
+from argosy.node_agent.runtime.process_starts import ProcessStarts
 from argosy.node_agent.runtime.pull_progress import await_unless_stalled
 from argosy.node_agent.runtime.shield import continue_in_background, finish_despite_cancel
 from argosy.pb import containerd_events_pb2 as events_pb
@@ -70,6 +71,7 @@ class CriRuntime:
         """Create the client. `cgroup_settings` are cgroup v2 {file: content} settings for every container."""
         self.timeout_s = CALL_TIMEOUT_S
         """The timeout of the calls that change something, except image pulls."""
+        self.process_starts = ProcessStarts()
         self._channel = channel
         self._group_files = cgroup_settings or {}
         self._image_uids: dict[str, frozenset[int] | None] = {}
@@ -87,7 +89,8 @@ class CriRuntime:
     ) -> M:
         """Make one CRI call. Also used for Exec, Attach and PortForward. Raises RuntimeFailure on failure."""
         try:
-            body = await self._channel.unary(service + method, request.SerializeToString(), timeout_s=timeout_s)
+            async with self.process_starts.admit(method):
+                body = await self._channel.unary(service + method, request.SerializeToString(), timeout_s=timeout_s)
             return response_type.FromString(body)
         except RpcError as error:
             raise _failure(error) from None

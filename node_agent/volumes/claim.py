@@ -19,6 +19,7 @@ from argosy.node_agent.volumes.source import VolumeContext, is_read_only
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.scheduling import lost_volumes
 from argosy.scheduling import volume_binding as matching
 from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
@@ -48,6 +49,7 @@ class _PvcBackedVolume:
         _check_use(context, volume)
         if storage.csi_source(volume):
             return await context.set_up_via_csi(claim, volume)
+        await context.check_not_lost(lost_volumes.find_pv_data(volume))
         is_block = storage.volume_mode(volume) == "Block"
         path = await (_local_device(context, volume) if is_block else self._provide(context, volume))
         if "local" in meta.spec(volume) and storage.resize_status(claim) in pvc_resize.NODE_RESIZE_STATES:

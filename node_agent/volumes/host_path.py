@@ -7,6 +7,7 @@ import stat
 from collections.abc import Callable
 
 from argosy.node_agent.volumes.source import VolumeContext
+from argosy.scheduling import lost_volumes
 from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 _CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
@@ -33,6 +34,7 @@ class HostPathVolume:
             raise context.error(f"hostPath {path!r} must be absolute, without '..'", final=True)
         if type_ not in ("", *_CHECKS, *_CREATED):
             raise context.error(f"hostPath type {type_!r} is not supported", final=True)
+        await context.check_not_lost(lost_volumes.find_inline_data(context.pod, context.volume))
         complaint = await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, ensure_host_path, path, type_)
         if complaint:
             raise context.error(complaint)

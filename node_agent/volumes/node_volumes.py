@@ -25,6 +25,7 @@ from argosy.node_agent.volumes import atomic, mounts, nfs, subpath
 from argosy.node_agent.volumes.certificates.sources import CertificateSources
 from argosy.node_agent.volumes.csi.source import POD_DEVICES_DIR, POD_VOLUMES_DIR, LazyCsiManager
 from argosy.node_agent.volumes.empty_dir import disk_usage_bytes
+from argosy.node_agent.volumes.loss_check import LossCheck
 from argosy.node_agent.volumes.source import VolumeContext, VolumePlugin, is_read_only
 from argosy.node_agent.volumes.sources import VOLUME_PLUGINS
 from argosy.node_agent.volumes.tokens import TokenCache
@@ -111,7 +112,9 @@ class NodeVolumes:
         metrics: KubeletMetrics | None = None,
         csi: LazyCsiManager | None = None,
         links: NodeContext | None = None,
+        losses: LossCheck | None = None,
     ) -> None:
+        self._losses = losses
         self._links = links
         self._csi = csi
         self._metrics = metrics or KubeletMetrics()
@@ -162,6 +165,7 @@ class NodeVolumes:
                 self._local_users,
                 self._links,
                 self._certificates,
+                self._losses,
             )
             try:
                 self._paths[uid, name] = await self._one(source, context)

@@ -12,9 +12,11 @@ from argosy.node_agent.pod.machine_interfaces import VolumeError, WarningRecorde
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
 from argosy.node_agent.volumes.certificates.sources import CertificateSources
+from argosy.node_agent.volumes.loss_check import LossCheck
 from argosy.node_agent.volumes.tokens import TokenCache
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.scheduling.lost_volumes import LocalData
 
 DEFAULT_FILE_MODE = 0o644
 
@@ -56,6 +58,7 @@ class VolumeContext:
     """For each `local` volume's path, the UIDs and fsGroups of the pods that use it, in order of arrival."""
     links: NodeContext | None = None
     certificates: CertificateSources | None = None
+    losses: LossCheck | None = None
 
     @property
     def name(self) -> str:
@@ -80,6 +83,11 @@ class VolumeContext:
     def error(self, message: str, *, final: bool = False) -> VolumeError:
         """Return a VolumeError for this volume, for the caller to raise. Set `final` if retrying cannot help."""
         return VolumeError(self.name, message, final=final)
+
+    async def check_not_lost(self, data: LocalData | None) -> None:
+        """Raise VolumeError if this data is lost and nobody has accepted that. Raises OSError or ValueError too."""
+        if self.losses is not None and (problem := await self.losses.find_problem(data)):
+            raise self.error(problem)
 
     async def set_up_via_csi(self, claim: JsonObject | None, volume: JsonObject | None) -> str:
         """Set up the volume through its CSI driver and return its path. Raises VolumeError on failure."""

@@ -22,6 +22,8 @@ RELEASES = tuple(sorted(Path(__file__).parent.glob("release-*.tar.xz")))
 """Whole clusters with volumes and loaded images, and their templates, backups and recordings (`write_release`)."""
 INVENTORY = Path(__file__).with_name("inventory-10.tar.xz")
 """The directory `inventory` of the stopped cluster that the fixture `config` of `test_losses.py` writes."""
+LOST_VOLUMES = Path(__file__).with_name("lost-volumes-12.tar.xz")
+"""A node's `lost-volumes.json` after a restore without disks, and after the loss of `/mnt/accepted` was accepted."""
 EXTERNAL_ETCD_BACKUP = Path(__file__).with_name("external-etcd-2.tar.xz")
 """A backup whose `store.db` is empty, with a snapshot of the external etcd that holds its objects."""
 

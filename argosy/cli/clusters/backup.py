@@ -26,8 +26,12 @@ def backup(
     ],
     name: NameOption = DEFAULT_NAME,
     with_disks: Annotated[
-        bool, typer.Option("--with-disks", help="Include the pod and volume data on the nodes' disks.")
-    ] = False,
+        bool,
+        typer.Option(
+            "--with-disks/--without-disks",
+            help="Include the volumes and other data on the nodes' disks. Pods with volumes are paused briefly.",
+        ),
+    ] = True,
     member: Annotated[
         str,
         typer.Option(
@@ -43,8 +47,8 @@ def backup(
 ) -> None:
     """Back up a running or stopped cluster to a file.
 
-    The backup holds the cluster's objects, configuration and loaded images. It also holds its private keys and
-    Secrets, so keep it safe. Objects in an external etcd are left out.
+    The backup holds the cluster's objects, volumes, configuration and loaded images. It also holds its private keys
+    and Secrets, so keep it safe. Objects in an external etcd are left out.
     """
     from argosy.base.optional_dependencies import require_linux
     from argosy.deploy.lifecycle import launch
@@ -75,7 +79,7 @@ def backup(
             except (launch.LaunchError, unfinished.UnfinishedError) as error:
                 raise type(error)(f"{error}{create.advise_saving_a_member(launch.require_config(layout))}") from None
         config = launch.require_config(layout)
-        create.check_can_back_up(config, with_disks=with_disks)
+        create.check_can_back_up(config)
         with Progress().step(f"cluster {name!r} is saved", to=f"save cluster {name!r}"):
             notes = create.create_backup(layout, config, file, with_disks=with_disks, member=member, salvage=salvage)
     again = f"`{program_name()} restore {file} --name NEW`"

@@ -30,6 +30,7 @@ def restore(
 ) -> None:
     """Create a new cluster from a backup.
 
+    Pods wait for the volumes that the backup lacks, until `argosy start --accept-loss` gives those up.
     If the restore is interrupted, run it again with the same flags.
     """
     import asyncio
@@ -40,7 +41,7 @@ def restore(
     from argosy.cli.clusters.up import up
     from argosy.cli.startup.network_choice import join_docker_network
     from argosy.deploy.lifecycle import image_loading, launch
-    from argosy.deploy.lifecycle.backup import restore, service_readiness
+    from argosy.deploy.lifecycle.backup import restore, service_readiness, unsaved_volumes
     from argosy.deploy.spec import restore_marker
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
@@ -53,6 +54,7 @@ def restore(
             ports = restore.restore_files(
                 backup, layout, etcd_servers, feature_gates or (), join_docker_network, advertise_address
             ).port_mappings
+        with_disks = backup.metadata.with_disks
     if ports:
         print(f"Published ports (they may differ from the original's): -p {' -p '.join(map(str, ports))}.")
     begun = RealClock().now()
@@ -69,6 +71,8 @@ def restore(
                     layout, [node.name for node in config.nodes if node.should_run and not node.group]
                 )
             if not config.api_only:
+                for note in asyncio.run(unsaved_volumes.report_restored(layout, config, with_disks=with_disks)):
+                    print(f"Note: {note[0].lower()}{note[1:]}")
                 with Progress().step("Services lead to their pods", to="update the Services"):
                     late = asyncio.run(service_readiness.wait_for_services(layout, config, begun))
                 if late:

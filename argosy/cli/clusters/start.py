@@ -24,7 +24,7 @@ def start(
         typer.Option(
             "--accept-loss",
             metavar="PATH",
-            help="Go on without a lost file that an earlier start has named, or those in a directory. Repeatable.",
+            help="Go on without a lost file or volume that Argosy has named, or those in a directory. Repeatable.",
         ),
     ] = None,
 ) -> None:
@@ -39,6 +39,7 @@ def start(
     from argosy.deploy.spec.layout import Layout
 
     launch.require_config(Layout(name))
-    if accept_loss:
-        repairs.accept_losses(Layout(name), accept_loss)
+    unmatched = repairs.accept_losses(Layout(name), accept_loss) if accept_loss else []
     up(UpOptions(name, feature_gates=feature_gates))
+    if accept_loss:
+        repairs.accept_lost_volumes(Layout(name), accept_loss, unmatched)

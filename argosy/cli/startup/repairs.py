@@ -38,19 +38,28 @@ def repair_or_refuse(layout: Layout, config: ClusterConfig, progress: Progress) 
         print(f"Warning: {inventory.LostFilesError(layout, archives)}", file=sys.stderr)
 
 
-def accept_losses(layout: Layout, paths: Sequence[str]) -> None:
-    """Stop the cluster and give up these lost files, for `argosy start --accept-loss`.
+def accept_losses(layout: Layout, paths: Sequence[str]) -> list[str]:
+    """Give up these lost files, for `argosy start --accept-loss`, and stop the cluster first if there are any.
 
+    Return the paths without a lost file that may have lost volumes, which only a running cluster can find.
     Raises ValueError for a path that is not lost, StopRefusedError, LaunchError, CommandError or OSError.
     """
     from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.backup import volume_losses
     from argosy.deploy.lifecycle.crash_safety import losses, restart_check, transitions, unfinished
     from argosy.deploy.rootless import namespaces
 
     namespaces.enter_if_rootless(layout)
     with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART):
         config = launch.require_config(layout)
-        paths = losses.resolve_accepted(layout, config, paths)
+        unmatched = [
+            path
+            for path in paths
+            if volume_losses.may_hold_volumes(layout, path) and not losses.find_losses_below(layout, config, path)
+        ]
+        paths = losses.resolve_accepted(layout, config, [path for path in paths if path not in unmatched])
+        if not paths:
+            return unmatched
         if transitions.prepare_stop(layout):
             if config.in_memory:
                 raise ValueError("--accept-loss restarts the cluster, whose data is in memory; stop it first")
@@ -59,3 +68,23 @@ def accept_losses(layout: Layout, paths: Sequence[str]) -> None:
                 launch.stop_cluster(layout)
         for kept in losses.accept_losses(layout, config, paths):
             print(f"Note: what was left is kept as {kept}.")
+    return unmatched
+
+
+def accept_lost_volumes(layout: Layout, paths: Sequence[str], required: Sequence[str]) -> None:
+    """Give up a running cluster's lost volumes at or below these paths, so that their pods start without the data.
+
+    Raises ValueError if one of the `required` paths has none, ApiError, LaunchError, NodeError or OSError.
+    """
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.backup import volume_losses
+    from argosy.deploy.lifecycle.crash_safety import transitions
+
+    if not any(volume_losses.may_hold_volumes(layout, path) for path in paths):
+        return
+    with transitions.begin_change(layout):
+        accepted = list(volume_losses.accept_losses(layout, launch.require_config(layout), paths))
+    for name in dict.fromkeys(name for _, name in accepted):
+        print(f"Note: {name} is now used without its lost data.")
+    if unused := sorted({*required} - {path for path, _ in accepted}):
+        raise ValueError(f"--accept-loss {unused[0]}: nothing there is lost, or its node is not running")

@@ -12,7 +12,7 @@ from argosy.base.optional_dependencies import require_linux
 from argosy.cli.progress import Progress
 from argosy.cli.startup.network_choice import join_docker_network
 from argosy.deploy.lifecycle import image_loading, launch
-from argosy.deploy.lifecycle.backup import restore, service_readiness
+from argosy.deploy.lifecycle.backup import restore, service_readiness, unsaved_volumes
 from argosy.deploy.lifecycle.templates import copying, directory, workloads
 from argosy.deploy.spec import restore_marker
 from argosy.host import RealClock
@@ -49,6 +49,9 @@ def start_copy(layout: Layout, options: UpOptions, progress: Progress, start: Ca
         config = launch.require_config(layout)
         # `up` only warns about a loaded image that a node lacks.
         image_loading.sync_outdated_nodes(layout, config)
+        if config.nodes:
+            for note in asyncio.run(unsaved_volumes.report_restored(layout, config, with_disks=True)):
+                print(f"Note: {note[0].lower()}{note[1:]}")
         if saved:
             with progress.step(f"{len(saved)} workload(s) are ready", to="start the workloads"):
                 asyncio.run(workloads.wait_until_ready(layout, config, saved, begun_s))

@@ -9,6 +9,7 @@ from typing import Final
 from argosy.base import component_pods
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
+from argosy.scheduling import lost_volumes
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import (
     autoscaler,
@@ -283,6 +284,10 @@ def _failed_by_kubelet(snapshot: Snapshot, pod: JsonObject) -> Finding:
 
 def _set_up_finding(snapshot: Snapshot, pod: JsonObject, event: JsonObject) -> Finding:
     reason, said = event["reason"], (str(event.get("message") or ""),)
+    if command := lost_volumes.find_accepting_command(said[0]):
+        cause = "the data of its volume is lost, or was not in the backup that the cluster was restored from"
+        advice = "restore a backup that has the data, or accept the loss on the node's machine"
+        return Finding(FindingReason.STORAGE, format_object_name(pod), cause, said, advice, command)
     cause = "a volume cannot be mounted" if reason in _MOUNT else f"its node cannot set it up: {reason}"
     next_step = ("compare the error with its spec", kubectl_command(snapshot, "describe", pod))
     return Finding(FindingReason.CANNOT_START, format_object_name(pod), cause, said, *next_step)

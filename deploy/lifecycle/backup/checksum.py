@@ -19,27 +19,46 @@ TRAILER_BYTES: Final = 4 * tarfile.BLOCKSIZE
 _CHUNK_BYTES: Final = 1 << 20
 
 
-class HashingWriter:
-    """Writes a backup file while computing its SHA-256, which `finish` appends as a checksum."""
+class ArchiveOutput:
+    """Writes a backup file, from which members can be discarded again until `finish` appends the checksum.
+
+    Nothing is hashed before then, which also keeps that work out of the time in which pods are frozen.
+    """
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
-        self._hash = hashlib.sha256()
+        self._discarded: list[range] = []
         self.size_bytes = 0
 
     def write(self, data: bytes) -> None:
-        """Write `data` to the underlying file, and add it to the running checksum and size."""
+        """Append `data` to the file."""
         self._file.write(data)
-        self._hash.update(data)
         self.size_bytes += len(data)
 
     def pad_block(self) -> None:
         """Fill the current tar block with zeros."""
         self.write(bytes(-self.size_bytes % tarfile.BLOCKSIZE))
 
+    def discard(self, offsets: range) -> None:
+        """Leave these bytes, which are whole tar members, out of the finished file."""
+        self._discarded.append(offsets)
+
     def finish(self) -> None:
-        """End the backup file with a last tar member that holds the checksum of everything before it."""
-        self._file.write(_trailer(self._hash.hexdigest()))
+        """Close the gaps of discarded members, and add a last member with the checksum of everything before it."""
+        digest, source, target = hashlib.sha256(), 0, 0
+        for gap in (*sorted(self._discarded, key=lambda gap: gap.start), range(self.size_bytes, self.size_bytes)):
+            for offset in range(source, gap.start, _CHUNK_BYTES):
+                self._file.seek(offset)
+                data = self._file.read(min(_CHUNK_BYTES, gap.start - offset))
+                digest.update(data)
+                if target != offset:
+                    self._file.seek(target)
+                    self._file.write(data)
+                target += len(data)
+            source = gap.stop
+        self._file.seek(target)
+        self._file.write(_trailer(digest.hexdigest()))
+        self._file.truncate()
 
 
 def verify(file: IO[bytes], path: str) -> tuple[str, bool]:

@@ -27,12 +27,12 @@ _OUTPUT_FLAGS: Final = ("--audit-log-path", "--log-file")
 _MAX_FLAG_FILE_BYTES: Final = 16 << 20
 """The size above which a file named by a flag is not treated as configuration."""
 NODES_PREFIX: Final = "nodes/"
-_VOLUMES: Final = "var/lib/local-path"
 _STATIC_PODS: Final = "manifests"
 _NOT_SAVED: Final = re.compile(
-    r"nodes/[^/]+/var/(lib/containerd|lib/cni|log/pods|log/containers|\.root/((disks|covers)/[^/]+/|etc/)?work)"
+    r"nodes/[^/]+/var/(lib/containerd|lib/cni|lib/local-path/unfinished|log/pods|log/containers"
+    r"|\.root/((disks|covers)/[^/]+/|etc/)?work)"
 )
-"""Matches the files of a node's running containers and mounts, and overlayfs' scratch directories."""
+"""Matches the files of a node's running containers and mounts, and scratch directories."""
 _IN_NODES: Final = ("agent", "proxy")
 """Processes whose flags name paths inside a node, which does not see the state directory."""
 
@@ -69,12 +69,12 @@ def find_missing_encryption_files(config: ClusterConfig) -> list[str]:
     return sorted(path for path in paths if not (os.path.isfile(path) and os.path.getsize(path)))
 
 
-def node_disks(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """Yield (name in the backup, path on the host) for each node's /var directory.
+def node_disks(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str, str]]:
+    """Yield (node, name in the backup, path on the host) for each node's /var directory.
 
     That directory holds the node's volumes and whatever pods wrote to host paths.
     """
-    return _of_nodes(layout, config, ("var",))
+    return _of_nodes(layout, config, "var")
 
 
 def is_excluded(name: str) -> bool:
@@ -84,29 +84,21 @@ def is_excluded(name: str) -> bool:
     return _NOT_SAVED.fullmatch(name) is not None
 
 
-def static_pod_dirs(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """Yield (name in the backup, path on the host) for each node's directory of static pod manifests."""
-    return _of_nodes(layout, config, (_STATIC_PODS,))
+def static_pod_dirs(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str, str]]:
+    """Yield (node, name in the backup, path on the host) for each node's directory of static pod manifests."""
+    return _of_nodes(layout, config, _STATIC_PODS)
 
 
-def volume_dirs(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """Yield (name in the backup, path on the host) for each node's volumes directory and for each volume in it.
-
-    A pod cannot start after a restore if the directory of its volume is missing.
-    """
-    for name, path in _of_nodes(layout, config, (_VOLUMES,)):
-        yield name, path
-        for entry in sorted(os.scandir(path), key=lambda entry: entry.name):
-            if entry.is_dir(follow_symlinks=False):
-                yield f"{name}/{entry.name}", entry.path
+def is_on_node_disk(name: str) -> bool:
+    """Return whether a name in a backup is in a node's /var directory."""
+    return name.startswith(NODES_PREFIX) and name.split("/")[2:3] == ["var"]
 
 
-def _of_nodes(layout: Layout, config: ClusterConfig, parts: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+def _of_nodes(layout: Layout, config: ClusterConfig, part: str) -> Iterator[tuple[str, str, str]]:
     for node in config.nodes:
-        for part in parts:
-            path = f"{layout.node_dir(node.name)}/{part}"
-            if os.path.isdir(path):
-                yield os.path.relpath(path, layout.state_dir), path
+        path = f"{layout.node_dir(node.name)}/{part}"
+        if os.path.isdir(path):
+            yield node.name, os.path.relpath(path, layout.state_dir), path
 
 
 def relocate_flag_paths(config: ClusterConfig, before: Layout, after: Layout) -> ClusterConfig:

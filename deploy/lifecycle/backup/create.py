@@ -11,8 +11,9 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from argosy.deploy.lifecycle import control_socket, image_loading, launch
-from argosy.deploy.lifecycle.backup import archive, cluster_files, etcd_source, store_snapshot
+from argosy.deploy.lifecycle.backup import archive, cluster_files, etcd_source, store_snapshot, unsaved_volumes
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupWriter
+from argosy.deploy.lifecycle.backup.node_disks import NodeDisks
 from argosy.deploy.lifecycle.crash_safety import losses
 from argosy.deploy.lifecycle.crash_safety.inventory import LostFilesError
 from argosy.deploy.linux import netns
@@ -36,14 +37,12 @@ class TemplateParts:
     """The paths of further files in the state directory."""
 
 
-def check_can_back_up(config: ClusterConfig, *, with_disks: bool) -> None:
-    """Raise BackupError if the data to back up is not all on this machine."""
+def check_can_back_up(config: ClusterConfig) -> None:
+    """Raise BackupError unless this machine has a control plane."""
     if not config.has_control_plane:
         raise BackupError(
             f"this machine is only a node of {config.name!r}; run the backup on the control plane's machine"
         )
-    if with_disks and not config.nodes:
-        raise BackupError(f"--with-disks: cluster {config.name!r} has no nodes here")
 
 
 def check_outside_cluster(layout: Layout, path: str) -> None:
@@ -70,7 +69,7 @@ def create_backup(
     config: ClusterConfig,
     path: str,
     *,
-    with_disks: bool,
+    with_disks: bool = True,
     member: str = "",
     salvage: bool = False,
     template: TemplateParts | None = None,
@@ -86,6 +85,7 @@ def create_backup(
     source = None
     if not config.etcd_servers and not (config.api_only and not member and launch.is_running(layout)):
         source = etcd_source.choose_source(layout, config, member, salvage=salvage)
+    with_disks = with_disks and bool(config.nodes)
     about = BackupMetadata(archive.FORMAT_VERSION, archive.argosy_version(), config.name, with_disks)
     about.template_format = template.format if template else 0
     is_excluded = template.is_excluded if template else cluster_files.is_excluded
@@ -99,37 +99,39 @@ def create_backup(
             for name, file in cluster_files.files_to_back_up(layout, config):
                 if not is_excluded(name):
                     writer.add_file(name, file)
+        _mount_node_disks(layout, config)
+        for _, name, folder in cluster_files.static_pod_dirs(layout, config):
+            writer.add_tree(name, folder)
+        saved_disks = NodeDisks(writer, layout, config, is_excluded) if with_disks else None
+        # The snapshot follows the long part of the copy, so that it is only slightly older than the volumes.
+        if saved_disks:
+            saved_disks.precopy()
         if source is not None:
             _add_from_source(writer, source)
         elif config.etcd_servers:
             writer.add_bytes(archive.ETCD_SNAPSHOT_FILE, b"")
         else:
             _add_from_process(writer, layout)
-        for node in config.nodes:
-            directory = disks.node_data_dir(layout, node.name)
-            # The disk of a crashed or stopped node is not mounted if the machine has restarted since.
-            if os.path.exists(directory + disk_ownership.IMAGE_SUFFIX) and (
-                node.crashed or not disks.has_dedicated_disk(directory)
-            ):
-                disks.ensure_disk(directory, node.disk_bytes)
-        for name, folder in cluster_files.static_pod_dirs(layout, config):
-            writer.add_tree(name, folder)
-        if with_disks:
-            for name, folder in cluster_files.node_disks(layout, config):
-                writer.add_tree(name, folder, is_excluded)
-        else:
-            for name, folder in cluster_files.volume_dirs(layout, config):
-                writer.add_empty_directory(name, folder)
+        torn = saved_disks.finish(may_be_torn=bool(member)) if saved_disks else []
     notes = [] if source is None else source.notes
     if config.etcd_servers:
         notes = ["The file holds no objects. Save them from the external etcd with `etcdctl snapshot save`."]
-    if member and config.nodes and not with_disks:
-        notes = [*notes, "The file holds no volumes; save them with --with-disks before you delete this cluster."]
+    notes = [*notes, *torn, *unsaved_volumes.describe_backup(layout, config, with_disks=with_disks)]
     keys = [
         f"The file lacks {missing}, without which encrypted objects cannot be read; put it back before a restore."
         for missing in cluster_files.find_missing_encryption_files(config)
     ]
     return [*notes, *(lost or keys)]
+
+
+def _mount_node_disks(layout: Layout, config: ClusterConfig) -> None:
+    for node in config.nodes:
+        directory = disks.node_data_dir(layout, node.name)
+        # The disk of a crashed or stopped node is not mounted if the machine has restarted since.
+        if os.path.exists(directory + disk_ownership.IMAGE_SUFFIX) and (
+            node.crashed or not disks.has_dedicated_disk(directory)
+        ):
+            disks.ensure_disk(directory, node.disk_bytes)
 
 
 def _check_files(layout: Layout, config: ClusterConfig, member: str) -> list[str]:

@@ -34,11 +34,11 @@ def create_atomically(path: str) -> Iterator[IO[bytes]]:
     # Not by tempfile, which normalizes the directory: the result can be another directory or another mount.
     temporary = os.path.join(directory, TEMP_PREFIX + RealRng().token(8).hex() + TEMP_SUFFIX)
     try:
-        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+        descriptor = os.open(temporary, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
     except OSError as error:
         raise OSError(error.errno, error.strerror, path) from None
     try:
-        with os.fdopen(descriptor, "wb") as file:
+        with os.fdopen(descriptor, "w+b") as file:
             with contextlib.suppress(OSError):  # where locks do not work, nobody deletes leftovers either
                 locks.lock(file)
             yield file

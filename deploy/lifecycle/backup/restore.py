@@ -17,7 +17,7 @@ from argosy.daemon.flags import parse
 from argosy.deploy.images import local_registry
 from argosy.deploy.join import discovery
 from argosy.deploy.lifecycle import bring_up, cleanup, launch
-from argosy.deploy.lifecycle.backup import archive, cluster_files, component_leases
+from argosy.deploy.lifecycle.backup import archive, cluster_files, component_leases, unsaved_volumes
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
 from argosy.deploy.lifecycle.store import etcd_move
 from argosy.deploy.lifecycle.store.member_logs import BUMP_REVISIONS
@@ -175,7 +175,15 @@ def _write_files(
         config = _configuration(saved, backup.metadata, layout, copy)
     for node in config.nodes:
         disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)
-    backup.extract(layout.state_dir, lambda name: name.startswith(cluster_files.NODES_PREFIX))
+    # Before release 0.8.0, a backup without disks had an empty directory for each volume, which would hide the loss.
+    with_disks = backup.metadata.with_disks
+    backup.extract(
+        layout.state_dir,
+        lambda name: (
+            name.startswith(cluster_files.NODES_PREFIX) and (with_disks or not cluster_files.is_on_node_disk(name))
+        ),
+    )
+    unsaved_volumes.leave_rules(layout, config)
     copy.add_files(config)
     snapshot = f"{layout.state_dir}/{archive.ETCD_SNAPSHOT_FILE}"
     backup.copy(archive.ETCD_SNAPSHOT_FILE, snapshot)

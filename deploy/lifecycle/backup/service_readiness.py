@@ -102,9 +102,10 @@ async def _find_former_api_servers(api: Client, own: set[str]) -> list[str]:
 
 async def _find_returning_pods(api: Client, since: float) -> list[str]:
     services, pods = await _list_services_and_pods(api)
-    return sorted(
-        {meta.key(pod) for _, selected in select_pods(services, pods) for pod in selected if is_returning(pod, since)}
-    )
+    keys = {
+        meta.key(pod) for _, selected in select_pods(services, pods) for pod in selected if is_returning(pod, since)
+    }
+    return await node_boots.omit_pods_with_lost_volumes(api, sorted(keys), since)
 
 
 def is_returning(pod: JsonObject, since: float) -> bool:

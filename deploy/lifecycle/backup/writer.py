@@ -7,7 +7,7 @@ import os
 import stat
 import tarfile
 from collections.abc import Callable, Iterator
-from typing import IO, Final
+from typing import IO, Final, NamedTuple
 
 from argosy.deploy.lifecycle.backup import checksum, tar_members
 from argosy.deploy.lifecycle.backup.errors import BackupError
@@ -18,15 +18,51 @@ MAX_DIRECTORY_DEPTH: Final = 500
 """The deepest directory nesting that is backed up. Each level takes a file descriptor and a stack frame."""
 
 
+class TreeEntry(NamedTuple):
+    """A file or directory that `walk_tree` has found."""
+
+    name: str
+    """Its path in the archive."""
+    handle: int
+    """An O_PATH descriptor, which is valid until the walk continues."""
+    status: os.stat_result
+    first_name: str
+    """The name under which the walk first found this file, which differs from `name` for a hard link."""
+
+
+def walk_tree(name: str, folder: str, is_skipped: Callable[[str], bool]) -> Iterator[TreeEntry]:
+    """Yield the directory `folder` and everything below it, named as if it were at `name`. Raises BackupError.
+
+    Sockets and other file systems are left out, as is each name for which `is_skipped` returns True.
+    """
+    linked: dict[tuple[int, int, int], str] = {}  # by device, inode and change time, because inodes are reused
+
+    def walk(name: str, handle: int, status: os.stat_result) -> Iterator[TreeEntry]:
+        if name.count("/") > MAX_DIRECTORY_DEPTH:
+            raise BackupError(
+                f"{name[:200]}…: directories are nested more than {MAX_DIRECTORY_DEPTH} deep; remove them first"
+            )
+        yield TreeEntry(name, handle, status, name)
+        for entry, inner, found in open_files.iter_entries(handle):
+            if is_skipped(path := f"{name}/{entry}") or stat.S_ISSOCK(found.st_mode):
+                continue
+            if not stat.S_ISDIR(found.st_mode):
+                file = (found.st_dev, found.st_ino, found.st_ctime_ns)
+                yield TreeEntry(path, inner, found, linked.setdefault(file, path) if found.st_nlink > 1 else path)
+            elif found.st_dev == status.st_dev:
+                yield from walk(path, inner, found)
+
+    with open_files.open_descriptor(folder, os.O_PATH | os.O_DIRECTORY) as handle:
+        yield from walk(name, handle, os.fstat(handle))
+
+
 class BackupWriter:
     """Writes files and directory trees into a backup's tar archive. Its methods raise OSError if reading or writing
     fails.
     """
 
     def __init__(self, file: IO[bytes]) -> None:
-        self._output = checksum.HashingWriter(file)
-        self._linked: dict[tuple[int, int, int], str] = {}
-        """The first name of each file that has several, by device, inode and change time (inodes are reused)."""
+        self._output = checksum.ArchiveOutput(file)
 
     def add_bytes(self, name: str, data: bytes) -> None:
         """Add a file with this content."""
@@ -34,7 +70,7 @@ class BackupWriter:
             file.write(data)
 
     @contextlib.contextmanager
-    def open_member(self, name: str, size_bytes: int) -> Iterator[checksum.HashingWriter]:
+    def open_member(self, name: str, size_bytes: int) -> Iterator[checksum.ArchiveOutput]:
         """Add a file of `size_bytes` to the backup, and yield a writer to which the caller must write exactly that
         many bytes.
         """
@@ -53,52 +89,32 @@ class BackupWriter:
             status = os.fstat(handle)
             self._add_content(tar_members.build_tar_info(name, status, {}), handle, status.st_size)
 
-    def add_empty_directory(self, name: str, path: str) -> None:
-        """Add a directory without its entries."""
-        with open_files.open_descriptor(path, open_files.PATH_ONLY_FLAGS | os.O_DIRECTORY) as handle:
-            self._add_entry(name, handle, os.fstat(handle))
-
     def add_tree(self, name: str, folder: str, is_skipped: Callable[[str], bool] = lambda _: False) -> None:
-        """Add the directory `folder` and everything below it to the backup archive, under the path `name`.
+        """Add the directory `folder`, and what `walk_tree` finds below it, under the path `name`."""
+        for entry in walk_tree(name, folder, is_skipped):
+            self.add_entry(entry)
 
-        Sockets and other file systems are left out, as is each archive path for which `is_skipped` returns True.
-        """
-        with open_files.open_descriptor(folder, os.O_PATH | os.O_DIRECTORY) as handle:
-            self._add_directory(name, handle, os.fstat(handle), is_skipped)
+    def add_entry(self, entry: TreeEntry) -> range:
+        """Add one entry of a tree, and return the offsets of its bytes in the archive."""
+        start, handle = self._output.size_bytes, entry.handle
+        member = tar_members.build_tar_info(entry.name, entry.status, open_files.extended_attributes(handle))
+        if entry.first_name != entry.name:
+            member.type, member.linkname = tarfile.LNKTYPE, entry.first_name
+        elif member.issym():
+            member.linkname = os.readlink("", dir_fd=handle)
+        if member.isreg():
+            self._add_content(member, handle, entry.status.st_size)
+        else:
+            self._output.write(tar_members.encode_header(member))
+        return range(start, self._output.size_bytes)
+
+    def discard(self, offsets: range) -> None:
+        """Remove the entry for which `add_entry` has returned these offsets."""
+        self._output.discard(offsets)
 
     def finish(self) -> None:
         """End the archive with its checksum."""
         self._output.finish()
-
-    def _add_directory(
-        self, name: str, handle: int, status: os.stat_result, is_skipped: Callable[[str], bool]
-    ) -> None:
-        if name.count("/") > MAX_DIRECTORY_DEPTH:
-            raise BackupError(
-                f"{name[:200]}…: directories are nested more than {MAX_DIRECTORY_DEPTH} deep; remove them first"
-            )
-        self._add_entry(name, handle, status)
-        for entry, inner, found in open_files.iter_entries(handle):
-            if is_skipped(f"{name}/{entry}") or stat.S_ISSOCK(found.st_mode):
-                continue
-            if not stat.S_ISDIR(found.st_mode):
-                self._add_entry(f"{name}/{entry}", inner, found)
-            elif found.st_dev == status.st_dev:
-                self._add_directory(f"{name}/{entry}", inner, found, is_skipped)
-
-    def _add_entry(self, name: str, handle: int, status: os.stat_result) -> None:
-        member = tar_members.build_tar_info(name, status, open_files.extended_attributes(handle))
-        first = name
-        if status.st_nlink > 1 and not member.isdir():
-            first = self._linked.setdefault((status.st_dev, status.st_ino, status.st_ctime_ns), name)
-        if first != name:
-            member.type, member.linkname = tarfile.LNKTYPE, first
-        elif member.issym():
-            member.linkname = os.readlink("", dir_fd=handle)
-        if member.isreg():
-            self._add_content(member, handle, status.st_size)
-        else:
-            self._output.write(tar_members.encode_header(member))
 
     def _add_content(self, member: tarfile.TarInfo, handle: int, size_bytes: int) -> None:
         """Write the tar header and exactly `size_bytes` of content for the regular file that is open as `handle`.

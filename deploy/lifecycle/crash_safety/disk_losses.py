@@ -59,7 +59,7 @@ def find_lost_node_data(layout: Layout, node: NodeConfig) -> Loss | None:
         problem = DAMAGED if os.path.getsize(path) < node.disk_bytes else ""
     else:
         problem = EMPTY if path in inventory.list_recorded(layout) and not os.listdir(path) else ""
-    way_back = "Put it back, or restore a backup that was made with --with-disks"
+    way_back = "Put it back, or restore a backup"
     return Loss(path, problem, f"the volumes of node {node.name}", way_back) if problem and not node.leaving else None
 
 

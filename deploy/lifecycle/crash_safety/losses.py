@@ -128,12 +128,17 @@ def record_files(layout: Layout, config: ClusterConfig) -> None:
             inventory.record(layout, path)
 
 
+def find_losses_below(layout: Layout, config: ClusterConfig, path: str) -> list[Loss]:
+    """Return the lost files at or below a path, which may be relative to the state directory."""
+    top = os.path.normpath(os.path.join(layout.state_dir, path))
+    return [loss for loss in find_losses(layout, config) if Path(loss.path).is_relative_to(top)]
+
+
 def resolve_accepted(layout: Layout, config: ClusterConfig, paths: Sequence[str]) -> list[str]:
     """Return the lost files at or below the paths that a user accepts. Raises ValueError if one cannot be."""
-    lost = find_losses(layout, config)
     accepted = []
-    for path in (os.path.normpath(os.path.join(layout.state_dir, path)) for path in paths):
-        if not (below := [loss for loss in lost if Path(loss.path).is_relative_to(path)]):
+    for path in paths:
+        if not (below := find_losses_below(layout, config, path)):
             raise ValueError(f"--accept-loss {path}: nothing there is lost")
         if needed := [loss for loss in below if not loss.can_accept]:
             raise ValueError(

@@ -22,9 +22,10 @@ from argosy.deploy.nodes import sandbox_check
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, Layout
 from argosy.host import RealClock
-from argosy.objects import meta, times
+from argosy.objects import meta, storage, times
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.scheduling import lost_volumes
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import RpcError
 
@@ -84,16 +85,36 @@ async def _find_rejection(api: Client, name: str) -> str:
 async def wait_for_restarted_pods(api: Client, layout: Layout, names: Sequence[str]) -> list[str]:
     """Wait until the containers that ran before the named nodes rebooted are running again.
 
-    Return `NAMESPACE/NAME` of the pods that are still not running at the timeout.
+    Return `NAMESPACE/NAME` of the pods that are still not running at the timeout, apart from those that wait for a
+    lost volume.
     """
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + time_limits.attempt_timeout_s(POD_RESTART_TIMEOUT_S)
     late: list[str] = []
     for name in names:
-        while (pods := await _restarting_pods(api, layout, name)) and loop.time() < deadline_s:  # noqa: ASYNC110
+        while pods := await _restarting_pods(api, layout, name):
+            booted_s = _started_at(cluster_nodes.running_pids(layout).get(name, 0))
+            if not (pods := await omit_pods_with_lost_volumes(api, pods, booted_s)) or loop.time() >= deadline_s:
+                break
             await asyncio.sleep(POLL_S)
         late += pods
     return late
+
+
+async def omit_pods_with_lost_volumes(api: Client, pods: Sequence[str], since_s: float) -> list[str]:
+    """Return these `NAMESPACE/NAME` without those that have reported a lost volume since then. No wait helps them."""
+    try:
+        events = (await api.events.list(namespace="", fields="reason=FailedMount")).items if pods else []
+    except ApiError:
+        return list(pods)
+    waiting = {
+        storage.reference_key(event["involvedObject"])
+        for event in events
+        if lost_volumes.find_accepting_command(event.get("message", ""))
+        and (last := event.get("lastTimestamp"))
+        and times.parse_rfc3339(last) >= int(since_s)
+    }
+    return [pod for pod in pods if pod not in waiting]
 
 
 def is_restarting(pod: JsonObject, booted_s: float, running: Collection[str]) -> bool:

@@ -94,8 +94,8 @@ def _advise(layout: Layout, config: ClusterConfig, name: str, damaged: Collectio
             f"Run `argosy store replace {name}{which}` to copy the data from the other members. That deletes "
             f"{layout.etcd_data_dir(name)}, so save it first"
         )
-    flags, disks = find_backup_flags(layout, config), " --with-disks" if config.nodes else ""
-    save = f"save what is left with `argosy backup FILE {flags}{disks}{which}`, or " if flags else ""
+    flags = find_backup_flags(layout, config)
+    save = f"save what is left with `argosy backup FILE {flags}{which}`, or " if flags else ""
     return (
         f"{'Too few members are intact to replace it. ' if len(voters) > 1 else ''}If you have an intact copy of the "
         f"file, put it back. Otherwise {save}choose an earlier backup; then {keep}, and run `argosy down{which}` and "

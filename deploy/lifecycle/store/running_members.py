@@ -44,11 +44,11 @@ def find_unsaved_members(layout: Layout, config: ClusterConfig, names: Collectio
         return {}
     running = _list_running(layout, config, damaged)
     _request_rewrite(layout, running)
-    which, disks = cluster_name_flag(layout.name), " --with-disks" if config.nodes else ""
+    which = cluster_name_flag(layout.name)
     return {
         name: f"{name} holds data only in its memory, because it cannot write its damaged files again: {damage}. "
         f"Make room in {layout.stores_dir}, or see `argosy logs {name}{which}` for another cause. Otherwise save the "
-        f"data with `argosy backup FILE{disks}{which}` while it runs, and restore that file"
+        f"data with `argosy backup FILE{which}` while it runs, and restore that file"
         for name, damage in damaged_members.find_damage(layout, config, running).items()
     }
 

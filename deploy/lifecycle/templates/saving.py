@@ -22,7 +22,7 @@ from argosy.deploy.images import node_sync
 from argosy.deploy.images.store import containerd_files, node_links, trees
 from argosy.deploy.images.store.entries import ImageStore
 from argosy.deploy.lifecycle import launch
-from argosy.deploy.lifecycle.backup import cluster_files, create
+from argosy.deploy.lifecycle.backup import cluster_files, create, unsaved_volumes
 from argosy.deploy.lifecycle.crash_safety import losses, restart_check
 from argosy.deploy.lifecycle.templates import directory
 from argosy.deploy.lifecycle.templates.directory import Description, TemplateError
@@ -61,7 +61,9 @@ def check_can_save(layout: Layout, config: ClusterConfig) -> None:
         if not config.api_only:
             restart_check.check_can_start_again(layout, config)
             losses.check_all_files(layout, config)  # The backup would refuse only after the stop.
-        return
+        if not config.nodes or not (in_memory := unsaved_volumes.list_in_memory(layout, config)):
+            return
+        problem = f"{in_memory[0]} is in a node's memory, which the save would empty; give its PV a path in /var"
     raise TemplateError(f"cluster {layout.name!r} cannot be saved as a template: {problem}")
 
 

@@ -40,8 +40,12 @@ etcd:
   Backups:
     - A backup also contains add-ons, registry settings, static pods and the files that a --flag names, but not the files
       that those refer to. It leaves out recordings and sockets.
-    - With --with-disks, it contains volumes, snapshots and hostPath data, with their owners, modes, times, links, extended
-      attributes, holes, named pipes and devices.
+    - It contains volumes, snapshots and hostPath data, with their owners, modes, times, links, extended attributes, holes,
+      named pipes and devices. An emptyDir in memory is left out.
+    - It fails if pods would be paused for more than five minutes, or if a node's disk keeps changing while its kubelet does
+      not respond. With --member, the latter only causes a note. A stopped cluster needs no pause.
+    - A rootless cluster without cgroups pauses all containers, with SIGSTOP.
+    - The copies that `argosy store keep` sets aside have no disks.
     - A backup that was read from the members' logs may include writes that were never acknowledged.
     - A backup never overwrites a file, and gets its final name only when it is complete and on disk.
     - To extract etcd's snapshot from a backup, run `tar -xf FILE store.db`.
@@ -49,6 +53,9 @@ etcd:
     - A restore verifies the file's SHA-256 checksum before it changes anything.
     - It returns when no Service leads to a wrong pod, and names the pods that are not Ready again after 30 seconds.
     - It deletes the control plane's own Leases, unless etcd is external. Your operators wait for theirs to expire.
+    - Without disks, a restored pod also waits if its own hostPath volume is missing, unless it is a DaemonSet's or static
+      pod, or the path is in /run, /tmp, /dev, /var/log or /var/lib/kubelet. A pod that replaces it does not wait.
+    - A VolumeSnapshot whose data is not in the backup stops being ready, so a PVC that names it stays Pending.
     - If the local registry gets a new port, push to that one. Nodes pull from it under the old port too.
   Members:
     - A new member catches up before it votes, and a leader transfers leadership before it leaves.

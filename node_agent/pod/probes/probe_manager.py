@@ -93,6 +93,8 @@ class ProbeManager:
         self._pods: dict[str, dict[str, _Probed]] = {}
         self._first_sync_s: dict[str, float] = {}
         """When each pod was first synced. Liveness and startup probes count their periods from then."""
+        self._paused_until_s = -math.inf
+        """The probes of all pods are ignored if they began before this time."""
         self.metrics = ProbeMetrics()
 
     def readiness_results(self, pod_uid: str) -> Mapping[str, bool]:
@@ -148,6 +150,15 @@ class ProbeManager:
             for item in paused:
                 item.paused_until_s = self._host.clock.monotonic()
 
+    @contextlib.contextmanager
+    def suspend_all(self) -> Iterator[None]:
+        """Suspend the probes of all pods, including those that start during the block."""
+        self._paused_until_s = math.inf
+        try:
+            yield
+        finally:
+            self._paused_until_s = self._host.clock.monotonic()
+
     def forget(self, pod_uid: str) -> None:
         """Stop the pod's probes, and discard their results and metrics."""
         self.metrics.forget(pod_uid)
@@ -196,10 +207,10 @@ class ProbeManager:
         last = ProbeOutcome.UNKNOWN
         run_length = 0
         while True:
-            if (kind == "startup" or item.started) and item.paused_until_s != math.inf:
+            if (kind == "startup" or item.started) and math.inf not in (item.paused_until_s, self._paused_until_s):
                 begun = self._host.clock.monotonic()
                 result = await self._probe_with_retries(probe, subject, timeout_s)
-                if begun < item.paused_until_s:
+                if begun < max(item.paused_until_s, self._paused_until_s):
                     continue
                 self.metrics.observe(_TITLES[kind], subject, result, self._host.clock.monotonic() - begun)
                 self._record_event(kind, subject, result)

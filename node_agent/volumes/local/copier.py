@@ -16,6 +16,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from argosy import logs
+from argosy.base.freeze_protocol import MAX_FREEZE_DURATION_S
 from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.local.tree_copy import TreeCopy
 
@@ -23,7 +24,6 @@ log = logs.get("node_agent.volumes.local.copier")
 
 BlockingCallRunner = Callable[[Callable[[], None]], Awaitable[None]]
 """Runs slow work, such as removing a million files, off the event loop."""
-MAX_FREEZE_DURATION_S: Final = 300.0
 _SNAPSHOT: Final = re.compile(r"snapshot-[\w-]+")
 
 
@@ -40,11 +40,10 @@ class VolumeCopier:
         """The directory that is being copied."""
 
     async def recover(self) -> None:
-        """If a previous kubelet died while copying a volume, thaw the frozen pods and delete the partial copy."""
+        """If a previous kubelet died while copying a volume, delete the partial copy."""
         async with self._lock:
             if self.completed_at_ns(self._work) is not None:
                 log.warning("cleaning up an interrupted volume copy, which will start again")
-                self._freezer.thaw_all()
                 await self._run_blocking(self._clear)
 
     def snapshot_path(self, name: str) -> str:

@@ -1,9 +1,11 @@
-"""Freezes the pods that use a PVC while its volume is copied, so that the copy is a point-in-time one.
+"""Freezes pods while their volumes are copied, so that the copy is a point-in-time one.
 
 Their processes notice only the elapsed time, and their probes are suspended.
 
-A kubelet that finds an unfinished copy at startup thaws all pods. Code that kills a node must thaw them too, because
-a frozen process cannot die under cgroup v1.
+A fault freezes a container's cgroup, which stays frozen when the pod's is thawed.
+
+A kubelet thaws all pods when it starts. Code that kills a node must thaw them too, because a frozen process cannot
+die under cgroup v1.
 """
 
 from __future__ import annotations
@@ -14,14 +16,13 @@ import errno
 import os
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
+from argosy.base.freeze_protocol import FREEZE_TIMEOUT_S
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
-FREEZE_TIMEOUT_S: Final = 30.0
-"""The timeout for freezing. A process waiting for disk I/O freezes only once that completes."""
 POLL_INTERVAL_S: Final = 0.005
 
 
@@ -44,7 +45,7 @@ _V1: Final = _Interface("freezer.state", "FROZEN", "THAWED", "freezer.state", "F
 
 @dataclass(frozen=True)
 class PodFreezer:
-    """Freezes the pods that use a PVC while its volume is copied, so that the copy shows a single point in time."""
+    """Freezes pods while their volumes are copied, so that the copy shows a single point in time."""
 
     pods: Callable[[], Iterable[JsonObject]]
     """Returns the node's pods."""
@@ -54,6 +55,8 @@ class PodFreezer:
     """Returns a pod's cgroups in every hierarchy, given its UID."""
     suspend_probes: Callable[[str], AbstractContextManager[None]]
     """Returns a context manager that suspends a pod's probes."""
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    """Held during each freeze, so that the end of one cannot thaw the pods of another."""
 
     @contextlib.asynccontextmanager
     async def freeze_pvc_pods(self, claim_key: str) -> AsyncIterator[None]:
@@ -63,38 +66,48 @@ class PodFreezer:
         Raises OSError if they cannot be frozen. It also raises OSError on exit if another pod began to use the PVC
         meanwhile, because that pod may have written to the volume.
         """
-        users = self._users(claim_key)
-        with contextlib.ExitStack() as stack:
-            for uid, (directory, interface) in users.items():
+        async with self.lock, contextlib.AsyncExitStack() as stack:
+            users = self._users(claim_key)
+            for uid in users:
                 stack.enter_context(self.suspend_probes(uid))
-                stack.callback(_write, directory, interface.switch, interface.thawed)
-                _write(directory, interface.switch, interface.frozen)
             try:
                 async with asyncio.timeout(FREEZE_TIMEOUT_S):
-                    while not all(_is_frozen(*group) for group in users.values()):  # noqa: ASYNC110  # v1 tells nobody
-                        await asyncio.sleep(POLL_INTERVAL_S)
+                    await stack.enter_async_context(self.freeze_pods(users))
             except TimeoutError:
                 raise OSError(errno.EBUSY, f"the pods that use {claim_key} cannot be paused") from None
             yield
-            if self._users(claim_key).keys() - users.keys():
+            if self._users(claim_key) - users:
                 raise OSError(errno.EAGAIN, f"a pod began to use {claim_key} during the copy")
+
+    @contextlib.asynccontextmanager
+    async def freeze_pods(self, uids: Iterable[str]) -> AsyncIterator[None]:
+        """Keep these pods frozen during the block. The caller holds `lock` and sets a timeout. Raises OSError."""
+        groups = [found for uid in uids if (found := _freezable(self.pod_cgroup_dirs(uid))) is not None]
+        with contextlib.ExitStack() as stack:
+            for directory, interface in groups:
+                stack.callback(_write, directory, interface.switch, interface.thawed)
+            while groups:
+                # cgroup v1 reports to nobody, and can miss a process that forks, so the request is repeated.
+                for directory, interface in groups:
+                    _write(directory, interface.switch, interface.frozen)
+                await asyncio.sleep(POLL_INTERVAL_S)
+                groups = [group for group in groups if not _is_frozen(*group)]
+            yield
 
     def thaw_all(self) -> None:
         """Thaw all pods, in case a kubelet died while they were frozen. Raises OSError on failure."""
         for uid in self.cgroup_pod_uids():
             thaw(self.pod_cgroup_dirs(uid))
 
-    def _users(self, claim_key: str) -> dict[str, tuple[str, _Interface]]:
-        """Return (cgroup directory, its freezer files) by pod UID, for each pod that uses the PVC and has
-        processes.
-        """
+    def _users(self, claim_key: str) -> set[str]:
+        """Return the UIDs of the pods that use the PVC and have processes."""
         space, name = meta.split_key(claim_key)
         uids = [
             meta.uid(pod)
             for pod in self.pods()
             if meta.namespace(pod) == space and name in storage.pod_pvc_names(pod)
         ]
-        return {uid: found for uid in uids if (found := _freezable(self.pod_cgroup_dirs(uid))) is not None}
+        return {uid for uid in uids if any(map(has_processes, self.pod_cgroup_dirs(uid)))}
 
 
 def freeze(directories: Iterable[str]) -> None:

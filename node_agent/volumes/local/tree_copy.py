@@ -22,6 +22,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.files.open_files import (
+    MIN_FILE_AGE_NS,
     PATH_ONLY_FLAGS,
     data_ranges,
     extended_attributes,
@@ -34,8 +35,6 @@ from argosy.files.open_files import sync_file_system as _sync_file_system
 FICLONE: Final = 0x40049409
 CHUNK_BYTES: Final = 16 << 20
 MAX_DEPTH: Final = 200
-MIN_FILE_AGE_NS: Final = 2 * 10**9
-"""A file changed this recently could change again within one timestamp tick, so it is not read ahead."""
 MIN_FREE_BYTES: Final = 1 << 30
 """The space that a copy leaves free, or 5 % of a small disk, since a full disk would fail the source's writers."""
 

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.images import oci
+from argosy.scheduling import lost_volumes
 from argosy.testing import Cluster
 from tests.e2e.cluster.test_docs import ETCD_PAGE
 from tests.pages.reader import reader_environment, run_page
@@ -98,20 +99,35 @@ def image_ids(cluster: Cluster) -> list[str]:
     return [image["id"] for node in nodes for image in node["images"] if write_backup.IMAGE in image["names"]]
 
 
-@pytest.mark.parametrize(("flags", "kept"), [(("--with-disks",), "start\nstart\n"), ((), "start\n")])
+def accept_the_loss_as_the_event_says(cluster: Cluster) -> None:
+    """Check that the pod waits for its volume, and let it start without restarting the cluster."""
+    (event,) = cluster.eventually(lambda: cluster.get("events", "--field-selector=reason=FailedMount")["items"])
+    command = lost_volumes.find_accepting_command(event["message"])
+    assert command in cluster.argosy("why", "pod/writer", check=False)
+    assert "nothing there is lost" in cluster.argosy("start", "--accept-loss", "nodes/node-1/other", check=False)
+    assert cluster.kubectl_result("exec", "writer", "--", "true").returncode
+    assert "the cluster is stopped" not in cluster.argosy("start", *command.split()[-2:])
+    (volume,) = cluster.state.glob("nodes/node-1/var/lib/local-path/pvc-*")
+    assert volume.stat().st_mode & 0o777 == 0o777
+    cluster.wait("endpoints/writer", "jsonpath={.subsets[0].addresses[0].targetRef.name}=writer")
+
+
+@pytest.mark.parametrize(("flags", "kept"), [((), "start\nstart\n"), (("--without-disks",), "start\n")])
 def test_backup_is_restored_beside_the_running_cluster(
     saved: Cluster, tmp_path: Path, flags: tuple[str, ...], kept: str
 ) -> None:
     saved.delete("configmap/later", "--ignore-not-found")
     before = saved.get("secret", "known")
     file = tmp_path / "backup"
-    saved.argosy("backup", str(file), *flags)
+    assert ("PVC default/data" in saved.argosy("backup", str(file), *flags)) == bool(flags)
     assert file.stat().st_mode & 0o777 == 0o600
     saved.kubectl("create", "configmap", "later")
     restored = make_restore_target(saved)
     try:
-        restored.argosy("restore", str(file), timeout_s=180.0)
+        assert ("PVC default/data" in restored.argosy("restore", str(file), timeout_s=180.0)) == bool(flags)
         assert restored.get("secret", "known") == before
+        if flags:
+            accept_the_loss_as_the_event_says(restored)
         (endpoint,) = restored.get("endpoints", "writer")["subsets"][0]["addresses"]
         assert endpoint["ip"] == restored.get("pod", "writer")["status"]["podIP"]
         leases = [item.get("lease", "kube-controller-manager", "-n", "kube-system") for item in (saved, restored)]
@@ -120,7 +136,7 @@ def test_backup_is_restored_beside_the_running_cluster(
         assert read_volume_log(restored) == kept
         assert image_ids(restored) == image_ids(saved) != []
         found = restored.argosy("node exec", "node-1", "--", "find", "/opt", "/var", "-maxdepth", "1").split()
-        assert [path in found for path in HOST_PATHS] == [bool(flags)] * 2
+        assert [path in found for path in HOST_PATHS] == [not flags] * 2
         looked_up = "kubernetes.default.svc.cluster.local"
         assert "10.96.0.1" in restored.kubectl("exec", "writer", "--", "nslookup", looked_up)
         later = saved.get("configmap", "later")["metadata"]["resourceVersion"]

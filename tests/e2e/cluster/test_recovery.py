@@ -149,7 +149,8 @@ def test_one_of_several_control_planes_is_damaged_or_moved(machines: list[Machin
     start_planes(machines)
     written = write_secrets(first, 3)
     damaged.argosy("stop")
-    assert "Note" not in damaged.argosy("backup", str(tmp_path / "from-the-others"))
+    said = damaged.argosy("backup", str(tmp_path / "from-the-others"))
+    assert said.count("Note") == 1 and "on other machines" in said
     log = min(Path(damaged.layout.etcd_data_dir("etcd-2")).glob("wal/*.wal"))
     log.write_bytes(log.read_bytes().replace(b"ARGWAL", b"xxxxxx", 1))
     assert str(log) in damaged.argosy_expecting_error("start")

@@ -179,10 +179,17 @@ def test_the_life_cycle(user: User) -> None:
         "kubectl", "run", "high", "--image=busybox:1.35", '--overrides={"spec":{"securityContext":{"fsGroup":70000}}}'
     )
     assert wait_until(lambda: "fsGroup is 70000" in user.run("kubectl", "get", "events").stdout, SLOW_S, 0.5)
-    user.argosy("backup", "--with-disks", "saved.tar")
+    count = "i=0; while :; do i=$((i+1)); echo $i >>/data/first; echo $i >>/data/last; done"
+    script = f"({count}) >/dev/null 2>&1 & until [ -s /data/last ]; do :; done"
+    user.run("kubectl", "exec", "web", "--", "sh", "-c", script)
+    user.argosy("backup", "saved.tar")
+    assert_serves(url)
     user.assert_down_leaves_only_logs()
     user.argosy("restore", "saved.tar")
     assert_serves(url)
+    counts = user.run("kubectl", "exec", "web", "--", "sh", "-c", "wc -l </data/first; wc -l </data/last").stdout
+    first, last = map(int, counts.split())
+    assert first - last in (0, 1) and last > 0
     user.assert_down_leaves_only_logs()
 
 

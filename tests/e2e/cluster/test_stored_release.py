@@ -106,8 +106,12 @@ def test_a_backup_with_disks_is_restored(archive: Path, cluster: Cluster, tmp_pa
 @each(WHOLE)
 def test_a_backup_without_disks_is_restored(archive: Path, cluster: Cluster, tmp_path: Path) -> None:
     extract(archive, tmp_path, "./backup")
-    cluster.argosy("restore", str(tmp_path / "backup"), timeout_s=180)
+    said = cluster.argosy("restore", str(tmp_path / "backup"), timeout_s=180)
     check_objects(cluster)
+    assert "the pods of these volumes wait: PVC default/" in said
+    assert not list(cluster.state.glob("nodes/*/var/lib/local-path/pvc-*"))
+    for pod in PODS:
+        cluster.eventually(lambda pod=pod: "--accept-loss" in cluster.argosy("why", f"pod/{pod}", check=False))
     assert "app:loaded" in cluster.argosy("image list")
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from argosy.scheduling import lost_volumes
 from argosy.why import FindingReason, LogKey, Snapshot, explain
 from tests.unit.argosy.why.objects import (
     NOW,
@@ -93,6 +94,15 @@ def test_events_of_an_earlier_pod_of_the_same_name_are_left_out() -> None:
     assert explain_first(starting, event(starting, "FailedMount", "no such path")).findings[0].evidence == (
         "no such path",
     )
+
+
+@pytest.mark.parametrize("state", [waiting_status("ContainerCreating"), {"state": terminated_state(137)}])
+def test_a_lost_volume_is_named_with_the_command_that_accepts_it(state: dict) -> None:
+    waiting = pod(state=state)
+    message = lost_volumes.describe_loss("/my data", exists=False, cluster="copy", node="a")
+    (found,) = explain_first(waiting, event(waiting, "FailedMount", message, 2)).findings
+    assert found.cause.startswith("the data of its volume is lost, or was not in the backup")
+    assert found.command == "argosy start --name copy --accept-loss 'nodes/a/my data'"
 
 
 def test_failed_unmount_quotes_the_drivers_error() -> None:

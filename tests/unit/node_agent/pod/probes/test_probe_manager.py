@@ -197,6 +197,19 @@ async def test_unknown_probe_result_emits_an_event_and_restarts_nothing(world: W
 
 
 @scene(run_on_node)
+async def test_no_probe_counts_during_a_backup_even_of_a_pod_that_starts_then(world: World) -> None:
+    probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
+    assert world.agent is not None
+    with world.agent.context.probes.suspend_all():
+        world.api.put("pods", pod_with_probes(livenessProbe=probe))
+        await world.wait_for_ready("default/web")
+        annotate(world, "live", "false")
+        await asyncio.sleep(60)
+        assert not world.events("Unhealthy")
+    await world.wait_until(lambda: bool(world.events("Killing")), limit_s=5)
+
+
+@scene(run_on_node)
 async def test_probes_do_not_count_while_the_agent_has_paused_a_pod(world: World) -> None:
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
     world.api.put("pods", pod_with_probes(livenessProbe=probe))

@@ -102,11 +102,8 @@ async def test_copy_fails_if_a_pod_starts_using_the_volume(*, writing: ActiveWri
 
 
 @scene(real_time, 60)
-async def test_restarted_kubelet_thaws_pods_left_frozen(*, writing: ActiveWriter) -> None:
-    await writing.wait_for_write()
+async def test_restarted_kubelet_removes_an_unfinished_copy(*, writing: ActiveWriter) -> None:
     root = writing.volume.parent
     (root / "unfinished" / "tree").mkdir(parents=True)
-    async with writing.freezer().freeze_pvc_pods("default/data"):
-        await VolumeCopier(str(root), writing.freezer()).recover()
-        await writing.wait_for_write()
+    await VolumeCopier(str(root), writing.freezer()).recover()
     assert [path.name for path in root.iterdir()] == ["pvc-1"]
