@@ -16,7 +16,7 @@ from argosy.deploy.chaos.verdict.history import NS_PER_S, ClientOperation, Value
 from argosy.deploy.chaos.verdict.options import MAX_OPERATIONS, ChaosTestOptions
 from argosy.deploy.chaos.verdict.traffic.failing_keys import QUIET_S, FailingKeys
 from argosy.deploy.chaos.verdict.traffic.gate import Gate
-from argosy.deploy.chaos.verdict.traffic.keys import Keys
+from argosy.deploy.chaos.verdict.traffic.keys import MAX_KEYS, Keys
 from argosy.deploy.chaos.verdict.traffic.pacing import Pace
 from argosy.deploy.chaos.verdict.traffic.session import MIN_CONNECT_TIMEOUT_S, Servers, Session, describe_failure
 from argosy.deploy.chaos.verdict.workloads.base import (
@@ -38,6 +38,7 @@ DELETED_SHARE: Final = 0.1
 MAX_DELETIONS_PER_S: Final = 5.0
 """Each deletion reads its whole key first."""
 PROBE_INTERVAL_S: Final = 0.2
+READ_CONNECTIONS: Final = 8
 
 
 class Clients:
@@ -161,6 +162,16 @@ class Clients:
 
     async def read_keys(self, server: Server, keys: Sequence[str], timeout_s: float) -> dict[str, list[Value]] | None:
         """Return the values of these keys on a server, outside the history, or None if a read fails."""
+        if not self.has_key_per_write or len(keys) <= MAX_KEYS:
+            return await self._read_in_turn(server, keys, timeout_s)
+        # The clients add keys meanwhile, so a read that is not much faster than they are would take ever longer.
+        shares = (keys[start::READ_CONNECTIONS] for start in range(READ_CONNECTIONS))
+        parts = await asyncio.gather(*(self._read_in_turn(server, share, timeout_s) for share in shares))
+        return None if None in parts else {key: values for part in parts if part for key, values in part.items()}
+
+    async def _read_in_turn(
+        self, server: Server, keys: Sequence[str], timeout_s: float
+    ) -> dict[str, list[Value]] | None:
         session = self._open(server)
         async with contextlib.aclosing(session):
             try:

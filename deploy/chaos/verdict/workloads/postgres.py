@@ -21,8 +21,10 @@ from argosy.deploy.chaos.verdict.workloads.base import (
 )
 
 _UNDEFINED_TABLE: Final = "42P01"
-_REJECTIONS: Final = ("25006", "40001", "40P01", "42501", _UNDEFINED_TABLE)
-"""The SQLSTATEs that prove a rollback: read-only server, serialization failure, deadlock, no privilege, no table."""
+_REJECTIONS: Final = ("25006", "40001", "40P01", "42501", "55000", _UNDEFINED_TABLE)
+"""The SQLSTATEs that prove a rollback: read-only server, serialization failure, deadlock, no privilege, a deletion
+from a published table without a replica identity, and no table.
+"""
 _APPEND: Final = (
     "INSERT INTO {table} AS old VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET list = old.list || EXCLUDED.list"
 )
