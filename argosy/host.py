@@ -89,6 +89,9 @@ class Disk(Protocol):
 
     def free_bytes(self, path: str) -> int: ...
 
+    def device(self, path: str) -> int:
+        """Return a number that identifies the file system of an existing path."""
+
 
 class RealClock:
     now = staticmethod(time.time)
@@ -244,6 +247,9 @@ class RealDisk:
     def free_bytes(self, path: str) -> int:
         stat = os.statvfs(path)
         return stat.f_bavail * stat.f_frsize
+
+    def device(self, path: str) -> int:
+        return os.stat(path).st_dev
 
 
 @dataclass(frozen=True)

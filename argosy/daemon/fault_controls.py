@@ -148,6 +148,9 @@ class FaultyDisk:
         """Return the real free space, or 0 while the disk-full fault is set."""
         return 0 if self._mapped.read_faults().disk_full else self._real.free_bytes(path)
 
+    def device(self, path: str) -> int:
+        return self._real.device(path)
+
     def _raise_if_full(self, path: str) -> None:
         if self._mapped.read_faults().disk_full:
             raise _no_space(path)

@@ -70,3 +70,6 @@ class DirectoryCopy:
 
     def free_bytes(self, path: str) -> int:
         return 0
+
+    def device(self, path: str) -> int:
+        return 0

@@ -45,6 +45,7 @@ class FileGuard:
         self._disk = disk
         self._root = data_dir
         self._parent = os.path.dirname(os.path.abspath(data_dir))
+        self._device = disk.device(data_dir)
         self._wal, self._snapshots = storage
         self._small_files = small_files
         self._get_applied_index = get_applied_index
@@ -100,8 +101,10 @@ class FileGuard:
     def _rewrite(self, lost: Sequence[str]) -> None:
         """Write the files again. The log comes last, because a member without it refuses to start after a crash."""
         disk, wal, parent = self._disk, self._wal, self._parent
-        if not disk.exists(self._root):
-            disk.listdir(parent)  # This fails if more is gone, because the whole cluster may be being deleted.
+        # This fails if the parent is gone too, because the whole cluster may be being deleted.
+        if disk.device(self._root if disk.exists(self._root) else parent) != self._device:
+            # Mounting the disk again would hide the new files behind outdated ones.
+            raise OSError(f"the file system of {self._root} was unmounted or covered")
         for name in ("wal", "snapshot"):
             disk.makedirs(f"{self._root}/{name}")
         disk.sync_dir(self._root)

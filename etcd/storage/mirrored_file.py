@@ -48,7 +48,7 @@ class MirroredFile:
         self._file.datasync()
         # An exact copy that took the file's place is noticed only now. If this fails, the periodic check tries again.
         with contextlib.suppress(OSError):
-            if not self.is_in_place():
+            if self._disk.exists(self.path) and not self.is_in_place():
                 self.rewrite(lambda _path: None)
 
     def close(self) -> None:

@@ -132,6 +132,9 @@ class RecordingDisk:
     def free_bytes(self, path: str) -> int:
         return self._disk.free_bytes(path)
 
+    def device(self, path: str) -> int:
+        return self._disk.device(path)
+
     def _link(self, inode: _Inode, name: str) -> None:
         temporary = f"{name}.linking"
         if os.path.exists(temporary):

@@ -129,6 +129,9 @@ class SimDisk:
     def free_bytes(self, _path: str) -> int:
         return 0 if self.full else 1 << 40
 
+    def device(self, _path: str) -> int:
+        return 0
+
     def power_cut(self) -> None:
         """Discard everything that was not made durable."""
         survivors: dict[str, _Blob] = {}

@@ -19,7 +19,7 @@ from argosy.etcd.snapshot_file.member_files import read_member
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage import file_guard
 from argosy.etcd.storage.guard_files import REPLACED_DIR, REWRITTEN_FILE, VERIFY_FILE
-from argosy.host import SeededRng, real_host
+from argosy.host import RealDisk, SeededRng, real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.memory import MemoryNetwork
 from tests.scene import real_time, scene
@@ -182,3 +182,17 @@ async def test_a_member_that_stops_creates_the_parent_of_its_directory_too(*, co
         await put(member, *KEYS)
         shutil.rmtree(Path(config.data_dir).parent)
     assert stored_keys(config) == KEYS
+
+
+@scene(real_time, 60)
+async def test_a_member_does_not_write_below_its_unmounted_disk(
+    *, config: Config, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    root = Path(config.data_dir)
+    async with running(config) as member:
+        await put(member, *KEYS)
+        root.rename(f"{root}.disk")
+        root.mkdir()
+        monkeypatch.setattr(RealDisk, "device", lambda _self, _path: -1)
+        await until(lambda: errors.LOST_FILES_STATUS in member.status_errors())
+    assert not os.listdir(root)
