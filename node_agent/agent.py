@@ -224,9 +224,14 @@ class NodeAgent:
         return PodFreezer(self._pod_informer.list, machine.cgroups.pod_uids, machine.pod_cgroup_dirs, suspend_probes)
 
     def _referenced_objects(self, informers: InformerFactory) -> ReferencedObjects:
-        return ReferencedObjects(
+        objects = ReferencedObjects(
             self._client, informers.single_object, self._wake, self._on_content_changed, self._labels, self._is_live
         )
+        if self.config.secret_history:
+            from argosy.node_agent.pod.secret_tracking import SecretTracker
+
+            objects.on_secret = SecretTracker(self.config.secret_history, self._host.rng).add
+        return objects
 
     def _node_context(self) -> NodeContext:
         name, node = self.config.node_name, self._node_informer

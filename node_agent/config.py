@@ -78,6 +78,7 @@ class Config:
     server_key: str = option(
         "", "PEM file of the key for --server-certificate", needs=("server_certificate", "client_ca")
     )
+    secret_history: str = option("", "directory in which to keep the values of pods' Secrets, to redact logs")
     rotate_certificates: bool = option(
         False, "request the serving certificate from the cluster, and renew both certificates before they expire"
     )

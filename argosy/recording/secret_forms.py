@@ -39,7 +39,7 @@ _GO_ESCAPES: Final = str.maketrans({"<": r"\u003c", ">": r"\u003e", "&": r"\u002
 def list_forms(owner: str, key: str, value: bytes) -> Iterator[bytes]:
     """Yield the texts that would reveal the value of `key` in the Secret `owner`, which is `NAMESPACE/NAME`."""
     text = value.decode(errors="surrogateescape").strip()
-    if _is_common(key, text) or (text in owner and _NAME.fullmatch(text)):
+    if _is_common(key, text) or text in owner:
         return
     # `echo` and editors add a line end, which programs then strip.
     for whole in {value, _encode(text), _encode(f"{text}\n")}:

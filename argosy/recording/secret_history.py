@@ -69,8 +69,8 @@ class SecretHistory:
 
 def load(directory: str, key_file: str) -> None:
     """Add what is new in a directory's files to `secret_values.known`. Missing and damaged parts are skipped."""
-    for path in sorted(Path(directory).glob("*"), reverse=True):
-        with contextlib.suppress(FileNotFoundError, IsADirectoryError), path.open("rb") as file:
+    for path in sorted(filter(Path.is_file, Path(directory).glob("*")), reverse=True):
+        with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
             start = file.read(_IDENTIFYING_BYTES)
             known_start, offset = _positions.get(path, (b"", 0))
             offset = file.seek(offset if start == known_start else 0)

@@ -132,16 +132,19 @@ class SecretValues:
     def __iter__(self) -> Iterator[SecretValue]:
         return iter(list(self._values))
 
-    def add(self, values: Iterable[SecretValue]) -> None:
-        """Remember these values."""
+    def add(self, values: Iterable[SecretValue]) -> list[SecretValue]:
+        """Remember these values, and return those that are new."""
+        new = []
         with self._lock:
             for value in values:
                 if self._values.pop(value, True):
                     self._size_bytes += len(value.data) + _ENTRY_OVERHEAD_BYTES
-                    self._unindexed.append(value)
+                    new.append(value)
                 self._values[value] = None
+            self._unindexed += new
             if self._size_bytes > MAX_KNOWN_BYTES:
                 self._forget_oldest()
+        return new
 
     def _forget_oldest(self) -> None:
         for value in list(self._values):

@@ -145,6 +145,7 @@ def _kubelet_flags(
         ),
         *("--root-dir", KUBELET_ROOT_DIR, "--listen", join_host_port(place.ip, KUBELET_PORT)),
         *("--server-certificate", f"{secrets.server}.crt", "--server-key", f"{secrets.server}.key"),
+        *([] if config.has_control_plane else ["--secret-history", "/var/lib/kubelet/secret-history"]),
         *(["--rotate-certificates"] if secrets.is_self_renewed else []),
         *("--client-ca", f"{NODE_PKI_DIR}/ca.crt", "--node-cpus", f"{node.cpus:g}"),
         *("--node-memory-bytes", str(node.memory_bytes), "--cluster-dns", config.cluster_dns),

@@ -14,6 +14,8 @@ def load_secret_values(layout: Layout) -> None:
     Call this after reading what is to be redacted, which may quote a Secret that was created meanwhile.
     """
     secret_history.load(layout.secret_history_dir, layout.secret_history_key_file)
+    for directory in layout.find_paths(Layout.node_secret_history_dir):
+        secret_history.load(directory, f"{directory}.key")
 
 
 def try_load_secret_values(cluster: str) -> None:

@@ -275,6 +275,8 @@ class Layout:
     node_boot_spec_file = Entries(STATE, "nodes/*/boot.json")
     node_pki_dir = Entries(STATE, "nodes/*/var/lib/kubelet/pki")
     """The PKI directory of a joined node, which it sees as `argosy.deploy.nodes.node.KUBELET_PKI_DIR`."""
+    node_secret_history_dir = Entries(STATE, "nodes/*/var/lib/kubelet/secret-history")
+    """What `secret_history_dir` is on a joined machine. Its key has the same path with `.key`."""
     recording_dir = Entry(STATE, "recording")
     """The directory of the recording in progress (argosy.recording)."""
     secret_history_dir = Entry(STATE, "secret-history")

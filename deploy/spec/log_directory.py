@@ -44,7 +44,7 @@ def redact_secret_values(layout: Layout) -> None:
 
     Audit logs are never exported. A failure is ignored, because it must not prevent the cluster's removal.
     """
-    if not os.path.isdir(layout.secret_history_dir):
+    if not os.path.isdir(layout.secret_history_dir) and not layout.find_paths(Layout.node_secret_history_dir):
         return
     from argosy.deploy.spec.known_secrets import try_load_secret_values
     from argosy.recording.secret_values import known

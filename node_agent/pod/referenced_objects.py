@@ -98,6 +98,8 @@ class ReferencedObjects:
         self._on_content_change = on_content_change
         self._watched: dict[ObjectKey, _Watched] = {}
         self._held: dict[str, list[ObjectKey]] = {}
+        self.on_secret: Callable[[JsonObject], None] = lambda _secret: None
+        """Called with a Secret whenever it is read for a pod."""
 
     def register_pod(self, pod: JsonObject) -> None:
         """Watch the objects that the pod refers to."""
@@ -137,6 +139,12 @@ class ReferencedObjects:
 
         May raise ApiError.
         """
+        found = await self._read(kind, namespace, name)
+        if found is not None and kind == SECRET_RESOURCE:
+            self.on_secret(found)
+        return found
+
+    async def _read(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         watched = self._watched.get((kind, namespace, name))
         if watched is None:
             return await self._fetch(kind, namespace, name)

@@ -199,6 +199,18 @@ def test_logs_and_exec_go_through_the_api_server(joined: JoinSite, web: list[dic
         assert joined.kubectl("exec", name, "--", "hostname").strip() == name
 
 
+def test_a_joined_machines_export_has_no_value_of_a_secret(joined: JoinSite, tmp_path: Path) -> None:
+    joined.kubectl("create", "secret", "generic", "db", "--from-literal=DSN=Vk9mQ2xw7Lp0")
+    container = {"name": "c", "image": "busybox:1.35", "command": ["env"], "envFrom": [{"secretRef": {"name": "db"}}]}
+    spec = {"nodeName": "first", "restartPolicy": "Never", "containers": [container]}
+    joined.cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "talker"}, "spec": spec})
+    joined.cluster.wait("pod/talker", "jsonpath={.status.phase}=Succeeded")
+    joined.machines[FIRST].argosy("export", "logs", str(tmp_path / "logs"))
+    joined.cluster.delete("pod", "talker")
+    (log,) = tmp_path.glob("logs/pods/first/*_talker_*/c/0.log")
+    assert "DSN=(redacted)" in log.read_text()
+
+
 def test_pods_keep_their_network_when_rules_are_flushed_and_docker_starts(joined: JoinSite, web: list[dict]) -> None:
     def tables(machine: Machine) -> set[str]:
         return set(re.findall(r"\S+ (?:argosy|kube-proxy)\S*", machine.run("nft", "list", "tables").stdout))

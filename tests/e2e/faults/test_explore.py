@@ -1,5 +1,6 @@
 """`argosy explore` and `pytest --argosy-explore` as users run them, on a small operator with a known bug."""
 
+import gzip
 import json
 import os
 import re
@@ -176,3 +177,20 @@ def test_pytest_fails_if_a_requested_exploration_does_not_happen(project: Path, 
     (project / "test_plain.py").write_text("def test_plain(): pass")
     done = subprocess.run([sys.executable, "-m", "pytest", flag], capture_output=True, text=True, check=False)
     assert done.returncode == code and "nothing was explored" in done.stdout.lower(), done.stdout
+
+
+def test_no_report_has_the_value_of_a_secret(project: Path) -> None:
+    value = "Vk9mQ2xw7Lp0"
+    (project / "secret.yaml").write_text(
+        f"apiVersion: v1\nkind: Secret\nmetadata: {{name: db}}\nstringData: {{k: {value}}}\n"
+    )
+    (project / "value").write_text(f"connecting with {value}\n")
+    operator = shlex.join(["sh", "-c", f"cat value; exec {OPERATOR} buggy"])
+    flags = ("--setup=secret.yaml", f"--replay={CRASH}", "--patience=3s", "--junit=out/junit.xml", "--results=out")
+    done = explore(operator, *flags)
+    assert done.returncode == 1, done.stderr
+    written = [path.read_bytes() for path in (project / "out").rglob("*") if path.is_file()]
+    text = b"".join(gzip.decompress(each) if each[:2] == b"\x1f\x8b" else each for each in written).decode()
+    assert "connecting with (redacted)" in text and value not in text + done.stdout + done.stderr
+    broken = explore("sh -c 'cat value; exit 1'", "--setup=secret.yaml", "--json")
+    assert "connecting with (redacted)" in broken.stderr and value not in broken.stdout + broken.stderr
