@@ -26,6 +26,8 @@ _KIND: Final = re.compile(r"""\bkind\\*+["']?: ?\\*+["']?(\w++)""")
 _BLOCK: Final = re.compile(r"""((?:E(?= ))?[ \t-]*+)["']?(data|stringData)["']?: ?\{?\s*+$""")
 _ENTRY: Final = re.compile(r"""((?:E(?= ))?[ \t]*+)(["']?[\w.-]++["']?: )?""")
 _INLINE: Final = re.compile(r"""(\bdata\\*+["']?: ?(?:\{|map\[))[^}\]]++|(\bstringData\\*+["']?: ?(?:\{|map\[)).++""")
+_SUGGESTED_PATCH: Final = re.compile(r"""-p '\{"stringData":\{"[\w.-]++":"VALUE"\}\}'""")
+"""Matches the patch that `argosy why` suggests for a missing key, which has only a placeholder."""
 _BASE64_VALUE: Final = re.compile(r"""["']?((?:[A-Za-z0-9+/=]{4})+)["']?,?\s*+""")
 
 
@@ -69,6 +71,11 @@ class LineRedactor:
             yield held
 
     def _line(self, line: str) -> str:
+        if "VALUE" in line and (patch := _SUGGESTED_PATCH.search(line)):
+            return self._scrub(line[: patch.start()]) + patch[0] + self._scrub(line[patch.end() :])
+        return self._scrub(line)
+
+    def _scrub(self, line: str) -> str:
         line = self._without_secret_data(line)
         if self._key_lines_left or self._is_public or "-----" in line:
             line = self._without_keys(line)

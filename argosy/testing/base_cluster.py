@@ -6,7 +6,7 @@ import json
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -39,7 +39,11 @@ __tracebackhide__ = should_hide_traceback
 class BaseCluster(ABC):
     """A cluster that a synchronous test reads and waits for. Timeouts are measured on `clock`."""
 
+    _has_instances: ClassVar[bool] = False
+    """Whether this process has had any cluster, even one that failed to start."""
+
     def __init__(self, name: str, clock: Clock) -> None:
+        BaseCluster._has_instances = True
         self.name = name
         self._clock = clock
         self._check_queries: dict[GetQuery, Sequence[WatchPoint]] = {}

@@ -19,16 +19,11 @@ from argosy.testing.base_cluster import BaseCluster
 class ReportRedactor:
     """The pytest plugin that removes credentials and the values of Secrets from reports and warnings."""
 
-    def __init__(self) -> None:
-        self._is_active = False
-
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Redact a report once all other plugins have added to it."""
         report = yield
-        given = (getattr(item, "funcargs", None) or {}).values()
-        self._is_active |= bool(clusters.used) or any(issubclass(type(each), BaseCluster) for each in given)
-        if self._is_active and (report.longrepr or report.sections or report.user_properties):
+        if BaseCluster._has_instances and (report.longrepr or report.sections or report.user_properties):
             # Asking a cluster in a container is slow, and the sections of earlier phases are in each report.
             has_news = report.longrepr or any(title.endswith(str(report.when)) for title, _ in report.sections)
             for cluster in list(clusters.attached) if has_news else ():
@@ -39,7 +34,7 @@ class ReportRedactor:
     @pytest.hookimpl(tryfirst=True)
     def pytest_warning_recorded(self, warning_message: warnings.WarningMessage) -> None:
         """Redact a warning before the terminal's summary quotes it."""
-        if self._is_active:
+        if BaseCluster._has_instances:
             from argosy.recording.text_redaction import redact_text
 
             if (text := redact_text(str(warning_message.message))) != str(warning_message.message):

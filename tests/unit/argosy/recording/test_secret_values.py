@@ -124,7 +124,8 @@ def test_an_object_that_quotes_a_value_is_redacted() -> None:
 
 def test_switches_states_and_placeholders_are_kept() -> None:
     advice = "kubectl create secret generic db --from-literal=password=VALUE"
-    kept = {"enable_token": "true", "lines": ["token: expired", advice]}
+    patch = """kubectl patch secret/db --type=merge -p '{"stringData":{"password":"VALUE"}}' -n shop"""
+    kept = {"enable_token": "true", "lines": ["token: expired", advice, patch]}
     assert redaction.redact_json(kept) == kept
 
 

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from argosy.deploy.chaos.verdict.report import save_report
 from argosy.deploy.chaos.verdict.history import ClientOperation
+from argosy.deploy.chaos.verdict.report import save_report
 from argosy.deploy.chaos.verdict.result import ChaosTestResult, ClusterEvent, LogLine
 from argosy.recording import secret_values
 from argosy.recording.secret_values import SecretValue
@@ -13,7 +13,7 @@ def test_no_file_has_a_credential(tmp_path: Path) -> None:
     secret_values.known.add([SecretValue("default/db", "k", b"Vk9m<Q2xw7Lp0")])
     text = "denied Vk9m<Q2xw7Lp0 at redis://app:Zr5tYh3n@db"
     result = ChaosTestResult("sts/db", "redis", 1, "", elapsed_s=2.0, report=str(tmp_path / "report.html"))
-    result.operations = [OPERATION]
+    result.operations = [ClientOperation("write", 1, pod="db-0", failed=2, error=text)]
     result.events, result.logs, result.doubts = [ClusterEvent(1, "db-0", text)], [LogLine(1, "db-0/c", text)], [text]
     save_report(result)
     files = [path.read_text() for path in tmp_path.iterdir()]
