@@ -23,6 +23,7 @@ import pytest
 from argosy.base import optional_dependencies, well_known
 from argosy.base.errors import describe_error
 from argosy.host import RealClock
+from argosy.recording.text_redaction import redact_text
 from argosy.testing import clusters, leftovers
 from argosy.testing.clusters import Cluster, Word
 from argosy.testing.commands import run
@@ -292,7 +293,8 @@ class _Builder:
                 self._failure = error
                 if self._failure_file is not None and not isinstance(error, pytest.skip.Exception):
                     text = f"the set-up of `{self._fixture}` failed in {request.node.nodeid}: {describe_error(error)}"
-                    self._failure_file.write_text(text, encoding="utf-8", errors="backslashreplace")
+                    original._load_secret_values()  # The workers that report this text do not know them.
+                    self._failure_file.write_text(redact_text(text), encoding="utf-8", errors="backslashreplace")
                 request.addfinalizer(stack.pop_all().close)  # The failure's report describes the cluster.
                 raise
         clusters.used.pop(original.name, None)
