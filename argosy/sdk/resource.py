@@ -26,7 +26,7 @@ from argosy.sdk.results import EventType as EventType
 from argosy.sdk.results import ObjectList as ObjectList
 from argosy.sdk.targets import checked_name as checked_name
 from argosy.sdk.writing import partial_objects, write_log
-from argosy.sdk.writing.encoding import encode_json
+from argosy.sdk.writing.encoding import build_delete_options, encode_json
 
 if TYPE_CHECKING:
     from argosy.sdk.port_forward import PortForward
@@ -549,7 +549,7 @@ class Resource:
 
         `propagation` is `Background`, `Foreground` or `Orphan`. `uid` and `resource_version` are preconditions.
         """
-        options = _delete_options(grace_period_s, propagation, uid, resource_version)
+        options = build_delete_options(grace_period_s, propagation, uid, resource_version)
         if dry_run:
             options["dryRun"] = ["All"]
         target = await self._object_target(name, namespace)
@@ -576,7 +576,7 @@ class Resource:
         `metadata.continue` as `continue_` to the next call.
         """
         labels, fields = deletion_selectors(labels, fields)
-        options = _delete_options(grace_period_s, propagation, "", "")
+        options = build_delete_options(grace_period_s, propagation, "", "")
         request = pb.DeleteRequest(
             target=self.target(namespace=await self._namespace(namespace)),
             options_json=orjson.dumps(options),
@@ -587,17 +587,3 @@ class Resource:
             **{"continue": continue_},
         )
         return await self._write("Delete", request.SerializeToString())
-
-
-def _delete_options(grace_period_s: int | None, propagation: str, uid: str, resource_version: str) -> dict[str, Any]:
-    options: dict[str, Any] = {"apiVersion": "v1", "kind": "DeleteOptions"}
-    if grace_period_s is not None:
-        options["gracePeriodSeconds"] = grace_period_s
-    if propagation:
-        options["propagationPolicy"] = propagation
-    preconditions = {"uid": uid} if uid else {}
-    if resource_version:
-        preconditions["resourceVersion"] = resource_version
-    if preconditions:
-        options["preconditions"] = preconditions
-    return options

@@ -116,8 +116,12 @@ class Config:
     recording_part: str = option(
         "", "DIRECTORY/NAME that this server writes to while the recording in DIRECTORY is on"
     )
-    secret_history: str = option("", "file in which to keep the values of Secrets, so that logs can be redacted")
-    secret_history_key: str = option("", "private file from which the key of --secret-history is derived")
+    secret_history: str = option(
+        "", "file in which to keep the values of Secrets, so that logs can be redacted", needs=("secret_history_key",)
+    )
+    secret_history_key: str = option(
+        "", "private file from which the key of --secret-history is derived", needs=("secret_history",)
+    )
     component_log_dir: str = option(
         "", "directory of the logs that `kubectl logs` shows for the control plane's pods"
     )

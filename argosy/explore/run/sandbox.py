@@ -203,7 +203,8 @@ def _build_config(port: int, nodes: int, disabled_controllers: Sequence[str] = (
             "--discovery-period=0.1",
             *[f"--controllers={controllers}"] * bool(disabled_controllers),
         ],
-        "apiserver": ["--secret-history="],  # The values then go to the redactor of the run's own process.
+        # Without a history, the values of Secrets go to the redactor of the run's own process.
+        "apiserver": ["--secret-history=", "--secret-history-key="],
         "scheduler": ["--no-leader-elect"],
         "hollow": ["--job-s", "0.3", "--skip-probe-delays"],
     }

@@ -104,3 +104,20 @@ def _is_finite(value: object) -> bool:
         elif isinstance(each, float) and not math.isfinite(each):
             return False
     return True
+
+
+def build_delete_options(
+    grace_period_s: int | None, propagation: str, uid: str, resource_version: str
+) -> dict[str, Any]:
+    """Return the DeleteOptions of a request."""
+    options: dict[str, Any] = {"apiVersion": "v1", "kind": "DeleteOptions"}
+    if grace_period_s is not None:
+        options["gracePeriodSeconds"] = grace_period_s
+    if propagation:
+        options["propagationPolicy"] = propagation
+    preconditions = {"uid": uid} if uid else {}
+    if resource_version:
+        preconditions["resourceVersion"] = resource_version
+    if preconditions:
+        options["preconditions"] = preconditions
+    return options
