@@ -87,7 +87,8 @@ SYSTEM_STATE_ROOT: Final = "/var/lib/argosy"
 """The directory of root's clusters."""
 STATE_ROOT: Final = SYSTEM_STATE_ROOT if _IS_ROOT else _user_state_dir("clusters")
 TEMPLATES_DIR: Final = f"{STATE_ROOT}/.templates"
-"""It is beside the clusters, because hard links cannot leave a file system. No cluster's name starts with a dot."""
+IMAGE_STORE_DIR: Final = f"{STATE_ROOT}/.images"
+"""Both are beside the clusters, so that files move among them without a copy. No cluster's name starts with a dot."""
 RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _user_state_dir("run")
 LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _user_state_dir("logs")
 POD_BRIDGE: Final = "cni0"

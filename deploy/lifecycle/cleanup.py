@@ -16,6 +16,7 @@ deletes or overwrites each thing:
   Recordings, images, and the files of the registry and nginx are inside one of the two.
 - A container in Docker has the label `argosy.dev/cluster`. Its name and that of its image have a hash of the
   cluster's.
+- An entry of the image store has no symbolic link to it from any node or template.
 - Pod volumes are in the node's pod directory, or are `pvc-` entries of the provisioner's root.
 - Logs need the marker `removed`, which `down` writes unless other logs were there first.
 - A kubeconfig entry has the cluster's CA, an administrator's key or certificate, and one of its URLs. Other entries
@@ -141,7 +142,7 @@ def remove_cluster(layout: Layout) -> None:
         if has_state:
             ownership.delete_record(layout)
         ownership.release_if_unused(layout)
-        entries.release_rootless_store()
+        entries.release_unused()
     except (OSError, netns.CommandError) as error:
         raise CleanupError(f"cannot remove the files of cluster {layout.name!r}: {error}") from None
 

@@ -13,8 +13,8 @@ from typing import Final
 
 from argosy import logs
 from argosy.deploy.images import node_sync
-from argosy.deploy.images.store import containerd_files, node_links
-from argosy.deploy.nodes import disks
+from argosy.deploy.images.store import containerd_files, migration
+from argosy.deploy.nodes import disks, image_links
 from argosy.deploy.spec.cluster import NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file, mounts, open_files
@@ -30,17 +30,21 @@ def record_power_cut(layout: Layout, name: str) -> None:
     _boot_id_file(layout, name).unlink(missing_ok=True)
 
 
-def recover_images(layout: Layout, node: NodeConfig) -> None:
-    """Make a stopped node's images safe to use. Raises CommandError or OSError."""
+def recover_images(layout: Layout, node: NodeConfig, *, can_share: bool = False) -> None:
+    """Make a stopped node's images safe to use, and migrate them. Raises CommandError or OSError."""
     if node.disk_bytes:
         _recover_from_power_cut(layout, node)
     root = disks.containerd_dir(layout, node.name)
-    if damaged := containerd_files.find_damaged_database(root) or node_links.find_damaged(root):
+    if damaged := containerd_files.find_damaged_database(root) or image_links.find_damaged(root):
         log.warning("discarding images, because one of their files is damaged", node=node.name, path=damaged)
         _discard_images(layout, node.name)
         if node.disk_bytes:
             _recover_from_power_cut(layout, node)  # It creates the directory for the markers again.
     mounts.remove_tree(_discarded_dir(layout, node.name))
+    try:
+        migration.migrate_node(root, can_share=can_share)
+    except (OSError, ValueError) as error:  # A full disk must not keep the node from booting.
+        log.warning("cannot replace the images' hard links, will retry at the next boot", node=node.name, error=error)
 
 
 def _discard_images(layout: Layout, name: str) -> None:

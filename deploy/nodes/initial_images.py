@@ -23,7 +23,7 @@ from argosy.base.errors import UserError
 from argosy.base.well_known import is_host_root
 from argosy.deploy.images import node_sync
 from argosy.deploy.images.ctr import Ctr
-from argosy.deploy.images.store import containerd_files, entries, node_links, trees
+from argosy.deploy.images.store import containerd_files, entries, trees
 from argosy.deploy.images.store.entries import ImageStore
 from argosy.deploy.linux import children
 from argosy.deploy.linux.polling import wait_until
@@ -52,42 +52,39 @@ def is_usable(config: ClusterConfig) -> bool:
     return is_host_root() and config.is_on_lan and not config.containerd
 
 
-def fill_new_node(layout: Layout, name: str) -> None:
+def fill_new_node(layout: Layout, name: str, *, can_share: bool) -> None:
     """Give a node that has never had a containerd directory one with the built-in images, if the store has them."""
     target, store = disks.containerd_dir(layout, name), entries.user_store()
     partial = f"{target}.partial"
     if os.path.exists(target) or not os.path.isdir(store.directory):
         return
     try:
-        store.check_private()
         with open(node_sync.builtin_archive_path(layout), "rb") as archive:
             entry = _entry_name(archive)
         os.makedirs(os.path.dirname(target), exist_ok=True)
         mounts.remove_tree(partial)
-        if not _assemble(store, entry, partial):
-            mounts.remove_tree(partial)
-            return
-        # containerd syncs only its databases too, and does not start with a torn one.
-        for database in Path(partial).glob("*/*.db"):
-            atomic_file.sync_path(str(database))
-        os.rename(partial, target)
+        with store.hold():  # The store finds the links only under their final name.
+            if not _is_complete(store, entry):
+                return
+            _assemble(store, entry, partial, can_share=can_share)
+            os.rename(partial, target)
         node_sync.record_builtin_images(layout, name)
     except (OSError, ValueError, UserError) as error:
         log.warning("cannot use the image store, will import the images", node=name, error=error)
 
 
-def _assemble(store: ImageStore, entry: str, root: str) -> bool:
-    if not store.take(entry, root, trees.copy):
-        return False
-    fingerprints = {}
+def _assemble(store: ImageStore, entry: str, root: str, *, can_share: bool) -> None:
+    trees.copy(store.path(entry), root)
+    store.mark_used(entry)
     for path, name in json.loads(Path(root, _NEEDED_FILE).read_bytes()).items():
-        if not (summary := store.take(name, f"{root}/{path}", trees.link_or_copy)):
-            return False
-        if trees.is_same_mount(root, store.directory):
-            fingerprints[path] = summary.fingerprint
+        if can_share:
+            store.link(name, f"{root}/{path}")
+        else:
+            trees.copy(store.path(name), f"{root}/{path}")
     os.unlink(f"{root}/{_NEEDED_FILE}")
-    node_links.record_links(root, fingerprints)
-    return True
+    # containerd syncs only its databases too, and does not start with a torn one.
+    for database in Path(root).glob("*/*.db"):
+        atomic_file.sync_path(str(database))
 
 
 def start_filling_store(layout: Layout) -> subprocess.Popen[bytes] | None:
@@ -98,10 +95,10 @@ def start_filling_store(layout: Layout) -> subprocess.Popen[bytes] | None:
     store = entries.user_store()
     try:
         with open(node_sync.builtin_archive_path(layout), "rb") as archive:
-            store.create()
+            entries.create_private(store.directory)
             if _is_complete(store, _entry_name(archive)):
                 return None
-            with open(store.path("prepare.log"), "wb") as output:
+            with open(f"{store.directory}/prepare.log", "wb") as output:
                 # Its containerd must neither meet the host's sockets nor outlive it.
                 private = ("unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child")
                 return subprocess.Popen(
@@ -118,18 +115,17 @@ def start_filling_store(layout: Layout) -> subprocess.Popen[bytes] | None:
 
 
 def _is_complete(store: ImageStore, entry: str) -> bool:
-    """Return whether the store has all that a new node needs. A node that finds a layer damaged removes it."""
+    """Return whether the store has all that a new node needs, undamaged."""
     if not store.is_intact(entry):
         return False
-    return all(map(store.read_summary, json.loads(Path(store.path(entry), _NEEDED_FILE).read_bytes()).values()))
+    return all(map(store.is_intact, json.loads(Path(store.path(entry), _NEEDED_FILE).read_bytes()).values()))
 
 
 def _entry_name(archive: io.BufferedReader) -> str:
     """Name the databases after the images and the containerd that they are for."""
     digest = hashlib.file_digest(archive, "sha256")
     program = os.stat(containerd.containerd_path())
-    # Release 0.6.0 trusts any directory that has the name which it computes, so ours must differ.
-    digest.update(f"{program.st_size} {program.st_mtime_ns} {_NEEDED_FILE}".encode())
+    digest.update(f"{program.st_size} {program.st_mtime_ns}".encode())
     return f"images-{digest.hexdigest()[:32]}"
 
 
@@ -137,8 +133,8 @@ def _fill_store(store: ImageStore, archive: str) -> None:
     """Import an archive into a containerd of this process's own, and move that one's files into the store."""
     with open(archive, "rb") as file:
         entry = _entry_name(file)
-    with store.scratch_directory() as directory:
-        root = f"{directory}/root"
+    with store.hold():
+        root = f"{store.make_scratch_directory()}/root"
         _import_images(root, archive)
         needed = containerd_files.find_shareable(root)
         for path, name in needed.items():

@@ -34,9 +34,10 @@ from argosy.daemon.flags import FAULT_CONTROLS_FLAG
 from argosy.deploy.config import checks, loopback_registries
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images import builtin as builtin_images
+from argosy.deploy.images.store import entries
 from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
-from argosy.deploy.nodes import containerd, disks, hidden_dirs, loop_devices, runtime_wrappers
+from argosy.deploy.nodes import containerd, disks, hidden_dirs, image_links, loop_devices, runtime_wrappers
 from argosy.deploy.nodes.host_files import OWN_DIRS, is_within
 from argosy.deploy.nodes.units import files as unit_files
 from argosy.deploy.spec import log_directory, node_stop, replaced_components
@@ -291,7 +292,10 @@ def build_boot_spec(
     binds.append((f"{layout.log_dir}/{node.name}", NODE_LOG_DIR, True))
     binds.append((layout.fault_controls_path(node.name), NODE_FAULT_CONTROLS_DIR, False))
     parents_first = sorted(node.mounts, key=lambda mount: os.path.normpath(mount.target).count("/"))
+    store = entries.user_store().directory
+    binds += [(store, store, False)] if config.is_on_lan else []
     binds += [(mount.source, mount.target, not mount.read_only) for mount in parents_first]
+    binds += [(store, path, False) for path in image_links.find_exposed_paths(node)] if config.is_on_lan else []
     private = containerd.build_config_files(layout, config, node.mounts)
     files = {**build_boot_files(config, topology, node), **private}
     optional: dict[str, str] = {}
@@ -389,6 +393,8 @@ def start_node(
     group = layout.node_cgroup(node.name)
     try:
         disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)
+        if config.is_on_lan:
+            entries.create_private(entries.user_store().directory)
         for mount in node.mounts:
             if not os.path.exists(mount.source):
                 os.makedirs(mount.source, exist_ok=True)

@@ -364,8 +364,8 @@ class Layout:
 
     # ---- the cache directory
 
-    image_store_dir = Entry(CACHE, "containerd")
-    """The unpacked images that nodes link (`argosy.deploy.images.store`)."""
+    former_image_store_dir = Entry(CACHE, "containerd")
+    """The unpacked images before state format 12. They are now in `well_known.IMAGE_STORE_DIR`."""
     pulled_images_dir = Entry(CACHE, "pulled")
     """The public images that clusters have pulled (`argosy.deploy.images.pull_cache`)."""
 

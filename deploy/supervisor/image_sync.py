@@ -47,11 +47,11 @@ class ImageSync:
         self._allowed: set[str] = set()
         """Nodes whose kubelet waits for nothing else."""
 
-    async def fill_new_node(self, name: str) -> None:
-        """Link the built-in images into a node that has never booted, if the image store has them."""
+    async def fill_new_node(self, name: str, *, can_share: bool) -> None:
+        """Give the built-in images to a node that has never booted, if the image store has them."""
         with contextlib.suppress(UserError, OSError):  # The sync reports the error.
             await asyncio.to_thread(image_loading.ensure_builtin_archive, self._layout)
-            await asyncio.to_thread(initial_images.fill_new_node, self._layout, name)
+            await asyncio.to_thread(initial_images.fill_new_node, self._layout, name, can_share=can_share)
 
     async def before_boot(self, name: str) -> None:
         """Keep a node's kubelet from starting at boot if images were loaded or removed that the node has not yet

@@ -32,7 +32,7 @@ from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.network import build_network, build_topology
 from argosy.deploy.network.registry_gateway import RegistryGateway
-from argosy.deploy.nodes import disks, image_recovery, initial_images, node
+from argosy.deploy.nodes import disks, image_links, image_recovery, initial_images, node
 from argosy.deploy.spec import cluster, node_stop, processes, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
@@ -456,9 +456,10 @@ class Supervisor:
             await asyncio.to_thread(self.network.connect_members, [item.name])
             await asyncio.to_thread(self._reassert_faults)
             await self._open_registry_gateway(item.name)
-            await asyncio.to_thread(image_recovery.recover_images, self.layout, item)
+            can_share = await asyncio.to_thread(image_links.can_share, self.layout, self.config, item)
+            await asyncio.to_thread(image_recovery.recover_images, self.layout, item, can_share=can_share)
             if initial_images.is_usable(self.config):
-                await self._images.fill_new_node(item.name)
+                await self._images.fill_new_node(item.name, can_share=can_share)
             await self._images.before_boot(item.name)
             pid = await asyncio.to_thread(
                 node.start_node, self.layout, self.config, topology, item, self._spawner.boot_node

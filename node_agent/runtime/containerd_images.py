@@ -6,12 +6,17 @@ layers below, even if the image is deleted. A short-lived view also shows which 
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import re
+import shutil
 import stat
+import subprocess
 from typing import Final
 
+from argosy.base import syscalls
+from argosy.files.open_files import sync_file_system
 from argosy.node_agent.runtime.interface import UNSUPPORTED, FilesystemMount, RuntimeFailure
 from argosy.pb import containerd_snapshots_pb2 as pb
 from argosy.pb import cri_pb2
@@ -45,15 +50,35 @@ def image_sets_home(status: cri_pb2.ImageStatusResponse) -> bool:
         return True
 
 
+def list_layer_dirs(view: FilesystemMount) -> list[str]:
+    """Return the directories of a view's layers, uppermost first, or none for another snapshotter's mount."""
+    lower = [option.removeprefix("lowerdir=") for option in view.options if option.startswith("lowerdir=")]
+    return [view.source] if view.type == "bind" else lower[0].split(":") if view.type == "overlay" and lower else []
+
+
+def replace_link_with_copy(layer: str) -> None:
+    """Give the node its own copy of a layer that is a symbolic link into Argosy's image store. Raises OSError.
+
+    For a pod's user namespace, containerd 2.1 maps the IDs of the directory that holds all layers
+    (`doPrepareIDMappedOverlay`). A link leads out of that directory, so its files would belong to nobody.
+    """
+    # The link stays under this name, so that the store keeps the layer for the containers that run on it.
+    shutil.rmtree(beside := f"{layer}.shared", ignore_errors=True)
+    line = ["cp", "--archive", "--no-target-directory", "--reflink=auto", os.readlink(layer), beside]
+    if (done := subprocess.run(line, capture_output=True, text=True, errors="replace", check=False)).returncode:
+        raise OSError(done.stderr.partition("\n")[0])
+    sync_file_system(beside)
+    syscalls.exchange_paths(beside, layer)
+
+
 def read_passwd_uids(view: FilesystemMount) -> frozenset[int] | None:
     """Return the UIDs in an image's /etc/passwd, which is read from the layers without mounting them.
 
     Return None if that cannot be done, as for a link, which resolves only inside a container. May raise OSError.
     """
-    lower = [option.removeprefix("lowerdir=") for option in view.options if option.startswith("lowerdir=")]
-    if view.type != "bind" and not (view.type == "overlay" and lower):
+    if not (layers := list_layer_dirs(view)):
         return None
-    for layer in lower[0].split(":") if lower else [view.source]:
+    for layer in layers:
         if os.path.islink(f"{layer}/etc"):
             return None
         try:
@@ -112,6 +137,18 @@ class SnapshotsClient:
             return await call_with_timeout(view.source, FILESYSTEM_TIMEOUT_S, read_passwd_uids, view)
         finally:
             await self.remove_pod_views("users")
+
+    async def copy_linked_layers(self, layers: str) -> None:
+        """Call `replace_link_with_copy` for the image with this chain ID. Raises RpcError or OSError on failure.
+
+        Calls must not overlap.
+        """
+        view = await self.create_view(layers, "copies", layers.rpartition(":")[2])
+        try:
+            for layer in filter(os.path.islink, list_layer_dirs(view)):
+                await asyncio.to_thread(replace_link_with_copy, layer)
+        finally:
+            await self.remove_pod_views("copies")
 
     async def remove_pod_views(self, pod_uid: str) -> None:
         """Remove all the read-only image snapshots that were created for a pod's volumes. Raises RpcError on

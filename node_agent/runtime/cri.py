@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
+from argosy.base.errors import describe_error
 from argosy.files import unpack_markers
 from argosy.node_agent.runtime import cdi, cni_results, containerd_images, pod_link, runc_rules
 from argosy.node_agent.runtime import interface as rt
@@ -77,6 +78,7 @@ class CriRuntime:
         self._image_uids: dict[str, frozenset[int] | None] = {}
         """The results of `_find_uids` by image ID."""
         self._image_uids_lock = asyncio.Lock()
+        self._image_view_lock = asyncio.Lock()
 
     async def call(
         self,
@@ -183,6 +185,8 @@ class CriRuntime:
             config = cdi.inject_devices(config)
         if runc_rules.needs_default_home(config) and (uids := await self._find_uids(config.image)) is not None:
             config = runc_rules.add_default_home(config, uids)
+        if sandbox.security.user_namespace_ids:
+            await self._copy_linked_layers(config.image)
         request = pb.CreateContainerRequest(
             pod_sandbox_id=sandbox_id,
             config=container_config_to_proto(await runc_rules.enforce(config), self._group_files),
@@ -347,6 +351,21 @@ class CriRuntime:
                     self._image_uids.clear()
                 self._image_uids[image_id] = uids
             return self._image_uids[image_id]
+
+    async def _copy_linked_layers(self, image_id: str) -> None:
+        """Prepare an image for a container in a user namespace. Raises RuntimeFailure on failure."""
+        async with self._image_view_lock:
+            try:
+                layers = containerd_images.image_chain_id(await self._verbose_image_status(image_id))
+                await (await self._snapshots()).copy_linked_layers(layers)
+            except RpcError as error:
+                if error.code is not Code.NOT_FOUND:  # containerd unpacks the image when it creates the container.
+                    raise _failure(error) from None
+            except OSError as error:
+                raise rt.RuntimeFailure(f"cannot copy the image's layers: {describe_error(error)}") from None
+            except rt.RuntimeFailure as failure:
+                if failure.reason != rt.UNSUPPORTED:
+                    raise
 
     async def _verbose_image_status(self, image_id: str) -> pb.ImageStatusResponse:
         request = pb.ImageStatusRequest(image=pb.ImageSpec(image=image_id), verbose=True)

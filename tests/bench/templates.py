@@ -10,17 +10,16 @@ A fresh installation starts from an image store without these images, as in a CI
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import json
 import os
 import shutil
 import sys
-import tarfile
 import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from argosy.deploy.images import archive_contents
 from argosy.deploy.images.store import entries
 from argosy.deploy.lifecycle.templates import directory
 from argosy.deploy.spec.layout import Layout
@@ -111,15 +110,11 @@ def _build_application(folder: Path) -> None:
 
 
 def _forget_images(folder: Path) -> None:
-    """Remove the application's layers and blobs from the store, and nothing else."""
-    store = entries.user_store()
-    for archive in map(str, folder.glob("*.tar")):
-        for layer in archive_contents.list_layers(archive, archive_contents.list_image_names(archive)):
-            store.remove(f"layer-{layer.removeprefix('sha256:')}")
-        with tarfile.open(archive) as tar:
-            for name in tar.getnames():
-                if name.startswith("blobs/sha256/"):
-                    store.remove(f"blob-{os.path.basename(name)}")
+    """Make the store forget the application's archives, and only those, so that the next load unpacks them."""
+    for archive in folder.glob("*.tar"):
+        with archive.open("rb") as file:
+            digest = hashlib.file_digest(file, "sha256").hexdigest()
+        shutil.rmtree(f"{entries.USER_STORE_DIR}/accepted-{digest}", ignore_errors=True)
 
 
 @contextlib.contextmanager

@@ -16,6 +16,7 @@ import yaml
 
 from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
 from argosy.deploy.images.pull_cache import blobs
+from argosy.deploy.images.store import entries
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import user_kubeconfigs
 from argosy.deploy.lifecycle.store import store_members
@@ -42,6 +43,7 @@ IMPORT_TEMPLATE = "template import {template} {in}/export"
 REMOVE_TEMPLATE = "template remove {template}"
 EXPORT_TEMPLATE = (SAVE_TEMPLATE, "template export {template} {in}/export")
 VIRTUAL_IP = "10.9.0.100"
+UNUSED_IMAGE = ("image load {in}/image.tar", "image remove crash.test/loaded:1")
 
 READ_ONLY = {
     "addons list", "chaos status", "clusters", "doctor", "export logs", "image list", "logs", "node list",
@@ -57,7 +59,6 @@ NOT_SWEPT = {
     "chaos api": "It makes one API request, which creates an object or does not.",
     "store keep": "Its start state takes minutes to make. test_diverged_members.py kills it at each stage instead.",
     "container run": "It runs `up`, `start` and `stop`. The image's tests stop and kill its container instead.",
-    "image store prune": "Each entry goes with one rename, and nodes keep their links.",
     "chaos corrupt": "It damages the user's files on purpose, and keeps no state.",
     "chaos test": "It only injects faults that other commands also inject, and each of them expires by itself.",
     "chaos power-cut": "It would stop the only etcd member. test_power_cut.py heals interrupted cuts instead.",
@@ -100,6 +101,17 @@ def kubectl(site: Site, *words: str) -> str:
 def exec_works(site: Site) -> None:
     """Assert that the pod of the small cluster runs, without waiting for it."""
     assert kubectl(site, "exec", "sleeper", "--", "echo", "up") == "up\n"
+
+
+def unused_files(_: Site) -> int:
+    """Count the copies of the loaded image's file in the image store, including those of half-deleted entries."""
+    return len(list(Path(entries.USER_STORE_DIR).glob("*/fs/file")))
+
+
+def images_are_whole(site: Site) -> None:
+    exec_works(site)
+    used = [entry for entry in entries.user_store().inspect() if f"cluster {site.name}" in entry.used_by]
+    assert {entry.state for entry in used} == {"in use"}
 
 
 def kubelet_listens(site: Site) -> None:
@@ -328,6 +340,14 @@ ALL = [
         ["image load {in}/image.tar"],
         prepare=["image load {in}/image.tar"],
         restore=["image remove crash.test/loaded:1"],
+        reports=False,
+    ),
+    Scenario(
+        "image store prune",
+        UNUSED_IMAGE,
+        prepare=UNUSED_IMAGE,
+        observe=unused_files,
+        verify=images_are_whole,
         reports=False,
     ),
     Scenario("backup {out}/saved", [remove_output]),

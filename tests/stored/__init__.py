@@ -20,6 +20,8 @@ TEMPLATES = tuple(sorted(Path(__file__).parent.glob("template-*.tar.xz")))
 """Compressed files of `argosy template export`, one for each format of templates."""
 RELEASES = tuple(sorted(Path(__file__).parent.glob("release-*.tar.xz")))
 """Whole clusters with volumes and loaded images, and their templates, backups and recordings (`write_release`)."""
+IMAGES = tuple(sorted(Path(__file__).parent.glob("images-*.tar.xz")))
+"""A cluster and its template, with the entries of the image store that they link to (`write_images`)."""
 INVENTORY = Path(__file__).with_name("inventory-10.tar.xz")
 """The directory `inventory` of the stopped cluster that the fixture `config` of `test_losses.py` writes."""
 LOST_VOLUMES = Path(__file__).with_name("lost-volumes-12.tar.xz")

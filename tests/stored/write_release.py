@@ -25,6 +25,7 @@ from pathlib import Path
 from argosy.base.well_known import STATE_ROOT, TEMPLATES_DIR
 from argosy.deploy.images import builtin, node_sync, oci
 from argosy.deploy.images.ctr import Ctr
+from argosy.deploy.images.store import users
 from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, run
@@ -101,9 +102,19 @@ def remove_builtin_images(layout: Layout) -> None:
     Path(node_sync.builtin_archive_path(layout)).unlink()
 
 
+def copy_state(stored: list[str], target: Path) -> None:
+    """Copy these parts of the directory of all clusters, and the entries of the image store that they link to."""
+    Path(Layout(NAME).kubeconfigs_file).unlink()  # It names this machine's files.
+    own = {f"cluster {NAME}", f"template {NAME}"}
+    images = [f".images/{name}" for name, found in users.find_users().items() if found & own]
+    target.mkdir()
+    # One command copies all, which keeps the hard links between them.
+    run(["env", "-C", STATE_ROOT, "cp", "--archive", "--parents", *stored, *images, str(target)])
+
+
 def write(name: str, created_by: str, scratch: Path) -> Path:
     cluster, content = Cluster(NAME, scratch / "home/kubeconfig", "kubectl"), scratch / "content"
-    (content / "state").mkdir(parents=True)
+    content.mkdir()
     cluster.kubeconfig.parent.mkdir()
     release = functools.partial(history.run_release, history.export_release(name, scratch), cluster)
     creator = release
@@ -127,9 +138,7 @@ def write(name: str, created_by: str, scratch: Path) -> Path:
             release("backup", str(content / "backup-with-disks"), "--with-disks")
             remove_builtin_images(Layout(NAME))
             release("template save", NAME, "--no-start")
-        Path(Layout(NAME).kubeconfigs_file).unlink()  # It names this machine's files.
-        # One command copies both, which keeps the hard links between them.
-        run(["env", "-C", STATE_ROOT, "cp", "--archive", "--parents", *stored, f"{content}/state"])
+        copy_state(stored, content / "state")
     finally:
         shutil.rmtree(f"{TEMPLATES_DIR}/{NAME}", ignore_errors=True)
         cluster.stop()

@@ -57,10 +57,11 @@ def main() -> None:
             cluster.argosy("stop")
             Path(node_sync.builtin_archive_path(layout)).unlink()
             shutil.rmtree(f"{layout.node_dir('node-1')}/var/.root")
-            Path(scratch, NAME).mkdir()
-            saving.write_template(layout, config, f"{scratch}/{NAME}", ready)
-            with directory.read_template(NAME, f"{scratch}/{NAME}") as template:
+            with directory.create_template(NAME, replace=False) as saved:
+                saving.write_template(layout, config, saved, ready)
+            with directory.open_template(NAME) as template:
                 transfer.export_template(template, f"{scratch}/export")
+            directory.remove_template(NAME)
             target.write_bytes(lzma.compress(Path(scratch, "export").read_bytes()))
     finally:
         cluster.stop()

@@ -1,4 +1,4 @@
-"""`argosy image store`: shows and prunes the unpacked images that all of a user's clusters share."""
+"""`argosy image store`: shows and prunes the unpacked images that a user's clusters and templates share."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.options import OutputOption, is_json_output
+from argosy.cli.options import OutputOption, is_json_output, program_name
 from argosy.cli.table import format_size, print_table
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ def build_group() -> typer.Typer:
 
 
 def list_entries(output: OutputOption = "text") -> None:
-    """Check and list the layers and blobs in the image store."""
+    """Check and list the layers and blobs in the image store, and who uses them."""
     as_json, store = is_json_output(output), _open_store()
     found = store.inspect()
     if as_json:
@@ -33,32 +33,41 @@ def list_entries(output: OutputOption = "text") -> None:
         return
     if found:
         lines = [
-            (entry.name[: entry.name.index("-") + 13], format_size(entry.size_bytes), entry.state) for entry in found
+            (
+                item.name[: item.name.index("-") + 13],
+                format_size(item.size_bytes),
+                item.state,
+                ", ".join(item.used_by),
+            )
+            for item in found
         ]
-        print_table([("ENTRY", "SIZE", "STATE"), *lines])
+        print_table([("ENTRY", "SIZE", "STATE", "USED BY"), *lines])
     unused_bytes = sum(entry.size_bytes for entry in found if entry.state == "unused")
     total = format_size(sum(entry.size_bytes for entry in found))
-    print(f"{store.directory} holds {total}, of which no node uses {format_size(unused_bytes)}.")
+    print(f"{store.directory} holds {total}, of which nothing uses {format_size(unused_bytes)}.")
     if any(entry.state == "damaged" for entry in found):
-        print(
-            "Damaged entries are made again. If a running cluster shares their files, stop and start it to repair it."
-        )
+        print("Stop and start a cluster that uses a damaged entry, and save or import such a template again.")
 
 
 def prune(
-    everything: Annotated[
-        bool, typer.Option("--all", help="Also remove what nodes use. They keep their own links to it.")
-    ] = False,
+    _all: Annotated[bool, typer.Option("--all", help="Has no effect: what is in use always stays.")] = False,
 ) -> None:
-    """Remove the damaged entries of the image store, and those that no node uses."""
-    store = _open_store()
-    removed = [entry for entry in store.inspect() if everything or entry.state != "in use"]
-    for entry in removed:
-        store.remove(entry.name)
+    """Remove the entries of the image store that no cluster or template uses."""
+    from argosy.deploy.images.store import entries
+    from argosy.deploy.linux import locks
+
+    store, removed = _open_store(), {}
     if os.path.isdir(store.directory):
-        store.trim()
-    freed_bytes = sum(entry.size_bytes for entry in removed if entry.state != "in use")
-    print(f"Removed {len(removed)} entries from {store.directory}, of which no node used {format_size(freed_bytes)}.")
+        if (trimmed := store.trim(keeps_unused=False, wait_s=locks.DIRECTORY_TIMEOUT_S)) is None:
+            raise locks.LockTimeout(
+                f"another argosy command is using {store.directory}; try again when it has finished"
+            )
+        removed = trimmed
+    kept = len(store.list_names())
+    entries.release_unused()
+    print(f"Removed {len(removed)} entries from {store.directory}, which frees {format_size(sum(removed.values()))}.")
+    if kept:
+        print(f"Clusters or templates use the other {kept}, as `{program_name()} image store list` shows.")
 
 
 def _open_store() -> ImageStore:
@@ -67,7 +76,7 @@ def _open_store() -> ImageStore:
 
     store = entries.user_store()
     if os.path.isdir(store.directory):
-        store.check_private()
+        entries.check_private(store.directory)
         if os.geteuid() != 0:  # A rootless cluster's layers belong to the user's subordinate IDs.
             user_namespace.create_user_namespace()
     return store

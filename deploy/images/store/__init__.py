@@ -1,1 +1,1 @@
-"""Shares unpacked images among nodes, clusters and templates through hard links."""
+"""Shares unpacked images among nodes, clusters and templates, as symbolic links into a read-only store."""

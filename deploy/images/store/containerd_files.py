@@ -18,6 +18,15 @@ BLOBS_DIR: Final = "io.containerd.content.v1.content/blobs/sha256"
 SNAPSHOTTER_DIR: Final = "io.containerd.snapshotter.v1.overlayfs"
 MIN_BLOB_BYTES: Final = 64 << 10
 """Smaller blobs, such as manifests, are not worth an entry in a store."""
+LEFTOVER_PATTERNS: Final = (f"{SNAPSHOTTER_DIR}/snapshots/*/fs.*", f"{BLOBS_DIR}/*.new")
+"""Matches what is left beside a layer or blob that was replaced, and that a stopped node does not need."""
+LINK_PATTERNS: Final = (
+    f"{SNAPSHOTTER_DIR}/snapshots/*",
+    f"{SNAPSHOTTER_DIR}/snapshots/*/fs",
+    f"{BLOBS_DIR}/*",
+    *LEFTOVER_PATTERNS,
+)
+"""Matches all links into the store. The kubelet may move one from `fs` to a leftover meanwhile, so those are last."""
 _DATABASES: Final = ("io.containerd.metadata.v1.bolt/meta.db", f"{SNAPSHOTTER_DIR}/metadata.db")
 _COMMITTED_KIND: Final = b"\x03"
 _LAYER_KEY: Final = re.compile(rb"[^/]+/\d+/sha256:([0-9a-f]{64})")

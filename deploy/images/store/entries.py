@@ -1,42 +1,53 @@
-"""A directory of image layers and blobs that never change, from which nodes take hard links.
+"""The directory of image layers and blobs that all of a user's clusters and templates share.
 
-Each user has one as a cache, and each template has its own. An entry is a file or directory named `KIND-DIGEST`. Its
-summary is written beside it last, so an entry without one is incomplete. Nothing is synced, because an entry that a
-power cut has emptied no longer matches its summary.
+An entry is a directory named `KIND-DIGEST`, with the layer or file as `fs`, and a summary without which it is
+incomplete. Nodes mount the store read-only at its own path, and have symbolic links to `fs`. A container therefore
+sees the very files that containerd unpacked, with their own link counts.
 
-A link shares the inode, so removing an entry affects nobody, but writing to it damages every node that has linked it.
-`argosy.deploy.images.store.node_links` notices that.
+An entry stays for as long as anything links to it (`argosy.deploy.images.store.users`). Whoever adds an entry or
+makes a link holds the store's lock shared, and entries are removed only under the exclusive lock.
+
+Only what containerd has just unpacked and verified is named after its digest, by which other nodes find it. Any other
+layer of a node, and one from an imported template, may have been changed. It gets a name of the kind `saved`, and so
+reaches only those who were given a link to it.
 """
 
 from __future__ import annotations
 
 import contextlib
+import glob
 import json
 import os
-import re
 import tempfile
 from collections.abc import Callable, Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
+from argosy.base import syscalls
 from argosy.base.errors import UserError
-from argosy.base.well_known import is_in_rootless_cluster
-from argosy.deploy.images.store import trees
+from argosy.base.well_known import IMAGE_STORE_DIR, STATE_ROOT, SYSTEM_STATE_ROOT, TEMPLATES_DIR
+from argosy.deploy.images.store import trees, users
 from argosy.deploy.images.store.trees import Summary
 from argosy.deploy.linux import locks
+from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import DEFAULT_CLUSTER_NAME, Layout
-from argosy.files import mounts
+from argosy.files import mounts, open_files
+from argosy.host import RealRng
 
-USER_STORE_DIR: Final = Layout(DEFAULT_CLUSTER_NAME).image_store_dir
+USER_STORE_DIR: Final = IMAGE_STORE_DIR
 MAX_UNUSED_BYTES: Final = 4 << 30
 MAX_UNUSED_ENTRIES: Final = 2000
-ENTRY_NAME: Final = re.compile(r"[a-z]+-[0-9a-f]{32,64}")
+MAX_QUICKLY_CHECKED_FILES: Final = 1000
+RELEASE_WAIT_S: Final = 2.0
+"""How long a removal waits to tidy the store. If it is still busy, the next removal or import does that."""
+SAVED_PREFIX: Final = "saved-"
 _SCRATCH_PREFIX: Final = "partial-"
+_IS_ROOTLESS: Final = STATE_ROOT != SYSTEM_STATE_ROOT
 
 
 class StoreError(UserError):
-    """The store's directory is not private to this user."""
+    """A directory is not private to this user."""
 
 
 @dataclass(frozen=True)
@@ -46,7 +57,26 @@ class EntryStatus:
     name: str
     size_bytes: int
     state: str
-    """`in use` if a node has linked it, `unused`, or `damaged`."""
+    """`in use`, `unused`, or `damaged`."""
+    used_by: list[str]
+
+
+def create_private(directory: str) -> None:
+    """Create a directory if it is missing. Raises StoreError if other users could change it."""
+    os.makedirs(directory, mode=0o700, exist_ok=True)
+    check_private(directory)
+
+
+def check_private(directory: str) -> None:
+    """Raise StoreError if another user owns a directory or can write to it."""
+    status = os.stat(directory)
+    if status.st_uid != os.geteuid() or status.st_mode & 0o022:
+        raise StoreError(f"{directory} is not used, because other users can change it; make it yours, with mode 700")
+
+
+def new_saved_name() -> str:
+    """Return an unused name for an entry that nobody may find by its digest."""
+    return SAVED_PREFIX + RealRng().token(16).hex()
 
 
 @dataclass(frozen=True)
@@ -55,148 +85,173 @@ class ImageStore:
 
     directory: str
 
-    def create(self) -> None:
-        """Create the directory if it is missing. Raises StoreError if other users could change it."""
-        os.makedirs(self.directory, mode=0o700, exist_ok=True)
-        self.check_private()
-
-    def check_private(self) -> None:
-        """Raise StoreError if another user owns the directory or can write to it."""
-        status = os.stat(self.directory)
-        if status.st_uid != os.geteuid() or status.st_mode & 0o022:
-            raise StoreError(
-                f"{self.directory} is not used, because other users can change it; make it yours, with mode 700"
-            )
-
     def path(self, name: str) -> str:
-        return f"{self.directory}/{name}"
+        """Return the path of an entry's layer or file, which is the same in nodes."""
+        return f"{self.directory}/{name}/fs"
+
+    @contextlib.contextmanager
+    def hold(self) -> Iterator[None]:
+        """Create the store, and prevent the removal of entries. Adding and linking need it. Raises StoreError."""
+        create_private(self.directory)
+        with locks.lock_directory(self.directory, shared=True):
+            yield
 
     def read_summary(self, name: str) -> Summary | None:
         """Return what an entry looked like when it was added, or None if it is missing or incomplete."""
         with contextlib.suppress(OSError, ValueError, TypeError):
-            return Summary(**json.loads(Path(f"{self.path(name)}.json").read_bytes()))
+            return Summary(**json.loads(self._summary_file(name).read_bytes()))
         return None
 
-    def is_intact(self, name: str) -> bool:
-        """Return whether an entry exists and is unchanged. This takes a `stat` of each of its files."""
-        summary = self.read_summary(name)
-        return summary is not None and trees.has_fingerprint(self.path(name), summary.fingerprint)
+    def is_intact(self, name: str, *, quickly: bool = False) -> bool:
+        """Return whether an entry exists and is unchanged. This takes a `stat` of each of its files.
 
-    def add(self, name: str, source: str, place: Callable[[str, str], object] = trees.link) -> Summary | None:
-        """Add an entry with `place(source, target)` and return its summary, or None if an intact one exists."""
-        if self.is_intact(name):
-            return None
-        with self.scratch_directory() as scratch:
-            place(source, f"{scratch}/new")
-            summary = trees.summarize(f"{scratch}/new")
-            with locks.lock_directory(self.directory):
-                if self.is_intact(name):
-                    return None
-                self._move_away(name, scratch)
-                os.rename(f"{scratch}/new", self.path(name))
-                self.write_summary(name, summary)
-        return summary
-
-    def write_summary(self, name: str, summary: Summary) -> None:
-        """Declare an entry complete."""
-        Path(f"{self.path(name)}.json").write_text(json.dumps(asdict(summary)), "ascii")
-
-    def take(self, name: str, target: str, place: Callable[[str, str], object] = trees.link) -> Summary | None:
-        """Create `target` from an entry and return its summary. If that is None, `target` must be discarded."""
-        summary = self.read_summary(name)
+        With `quickly`, a large layer only has to exist, unless its last full check has failed.
+        """
+        summary, verdict = self.read_summary(name), Path(self.directory, name, "damaged")
         if summary is None:
-            return None
-        try:
-            place(self.path(name), target)
-        except OSError:
-            if self.is_intact(name):
-                raise
-        # Checking afterwards also covers an entry that was deleted meanwhile.
-        if not trees.has_fingerprint(self.path(name), summary.fingerprint):
-            self.remove(name)
-            return None
-        os.utime(f"{self.path(name)}.json")  # `trim` goes by this time.
-        return summary
+            return False
+        if quickly and summary.files > MAX_QUICKLY_CHECKED_FILES and not verdict.exists():
+            return os.path.isdir(self.path(name))
+        is_intact = trees.has_fingerprint(self.path(name), summary.fingerprint)
+        with contextlib.suppress(OSError):
+            if is_intact == verdict.exists():
+                verdict.unlink() if is_intact else verdict.touch()
+        return is_intact
 
-    def remove(self, name: str) -> None:
-        """Delete an entry. Nodes keep what they have linked."""
-        with self.scratch_directory() as scratch, locks.lock_directory(self.directory):
-            self._move_away(name, scratch)
+    def add(self, name: str, source: str, place: Callable[[str, str], object] = trees.copy) -> None:
+        """Add an entry with `place(source, target)`, unless an intact one exists."""
+        with self._lock_entry(name):
+            if not self.is_intact(name):
+                self._clear(name)
+                place(source, self.path(name))
+                self._summary_file(name).write_text(json.dumps(asdict(trees.summarize(self.path(name)))), "ascii")
+
+    def move_in(self, name: str, path: str) -> bool:
+        """Make a path on the store's mount an entry, and leave a link there. Return False if an intact one exists.
+
+        The path never ceases to exist, and an overlay that has it as a layer keeps working.
+        """
+        with self._lock_entry(name):
+            if self.is_intact(name):
+                return False
+            self._clear(name)
+            self._summary_file(name).write_text(json.dumps(asdict(trees.summarize(path))), "ascii")
+            os.symlink(self.path(name), self.path(name))
+            syscalls.exchange_paths(path, self.path(name))
+        return True
+
+    def link(self, name: str, path: str) -> None:
+        """Create a link to an entry."""
+        os.symlink(self.path(name), path)
+        self.mark_used(name)
+
+    def replace_with_link(self, name: str, path: str) -> None:
+        """Replace a file or directory with a link to an entry in one step, and delete it."""
+        replace(path, lambda temporary: self.link(name, temporary))
+
+    def mark_used(self, name: str) -> None:
+        """Make an entry the last that `trim` removes."""
+        os.utime(self._summary_file(name))
+
+    def make_scratch_directory(self) -> str:
+        """Return a new directory in the store, which the next `trim` deletes once the store is no longer held."""
+        return tempfile.mkdtemp(prefix=_SCRATCH_PREFIX, dir=self.directory)
 
     def list_names(self) -> list[str]:
         """Return the names of all entries, including damaged ones."""
         with contextlib.suppress(FileNotFoundError):
-            names = {name.removesuffix(".json") for name in os.listdir(self.directory)}
-            return sorted(filter(ENTRY_NAME.fullmatch, names))
+            return sorted(filter(users.ENTRY_NAME.fullmatch, os.listdir(self.directory)))
         return []
 
     def inspect(self) -> list[EntryStatus]:
-        """Check every entry, and return its size and state."""
-        found = []
-        for name in self.list_names():
-            recorded, actual = self.read_summary(name), None
-            with contextlib.suppress(FileNotFoundError):
-                actual = trees.summarize(self.path(name))
-            if recorded is None or actual is None or recorded.fingerprint != actual.fingerprint:
-                found.append(EntryStatus(name, actual.size_bytes if actual else 0, "damaged"))
-            else:
-                state = "in use" if self._is_in_use(name, recorded) else "unused"
-                found.append(EntryStatus(name, recorded.size_bytes, state))
+        """Check every entry, and return its size, state and users. One that is used but missing is damaged."""
+        found, used = [], users.find_users()
+        for name in sorted({*self.list_names(), *used}):
+            state = "damaged" if not self.is_intact(name) else "in use" if name in used else "unused"
+            found.append(EntryStatus(name, self._read_size(name), state, sorted(used.get(name, ()))))
         return found
 
-    def trim(self, *, keeps_unused: bool = True) -> None:
-        """Delete the unused entries beyond the limits, least recently used first, and all incomplete ones."""
-        unused = []
-        for name in self.list_names():
-            with contextlib.suppress(FileNotFoundError):
-                if (summary := self.read_summary(name)) is None:
-                    self.remove(name)
-                elif not self._is_in_use(name, summary):
-                    unused.append((os.path.getmtime(f"{self.path(name)}.json"), name, summary.size_bytes))
-        kept_bytes = 0
-        for count, (_, name, size_bytes) in enumerate(sorted(unused, reverse=True)):
-            kept_bytes += size_bytes
-            if not keeps_unused or kept_bytes > MAX_UNUSED_BYTES or count >= MAX_UNUSED_ENTRIES:
-                self.remove(name)
-        with locks.lock_directory(self.directory):
-            for path in map(str, Path(self.directory).glob(f"{_SCRATCH_PREFIX}*")):
-                with (
-                    contextlib.suppress(locks.LockTimeout, FileNotFoundError),
-                    locks.lock_directory(path, give_up=lambda: True),
-                ):
+    def trim(self, *, keeps_unused: bool = True, wait_s: float = 0.0) -> dict[str, int] | None:
+        """Delete what nobody uses, apart from the most recently used entries that fit the limits.
+
+        Return the size of each deleted entry, or None if others held the store for `wait_s`.
+        """
+        with open_files.open_descriptor(self.directory, os.O_RDONLY | os.O_DIRECTORY) as held:
+            if not wait_until(lambda: locks.try_lock(held), wait_s):
+                return None
+            unused = set(self.list_names()) - users.find_users().keys()
+            doomed = unused - (self._choose_kept(unused) if keeps_unused else set())
+            sizes = {name: self._read_size(name) for name in doomed}
+            for name in sorted(doomed):
+                os.rename(f"{self.directory}/{name}", f"{self.directory}/{_SCRATCH_PREFIX}{RealRng().token(8).hex()}")
+            abandoned = glob.glob(f"{glob.escape(self.directory)}/{_SCRATCH_PREFIX}*")
+            locks.lock(held, shared=True)  # Deleting takes long, and need not keep others waiting.
+            for path in abandoned:
+                with contextlib.suppress(FileNotFoundError):  # Another `trim` may have got in between the two locks.
                     mounts.remove_tree(path)
+        return sizes
 
-    @contextlib.contextmanager
-    def scratch_directory(self) -> Iterator[str]:
-        """Yield a temporary directory in the store, whose lock tells `trim` that its process is alive."""
-        with contextlib.ExitStack() as stack:
-            with locks.lock_directory(self.directory):
-                path = tempfile.mkdtemp(prefix=_SCRATCH_PREFIX, dir=self.directory)
-                stack.enter_context(locks.lock_directory(path))
-            stack.callback(mounts.remove_tree, path)
-            yield path
+    def _choose_kept(self, unused: set[str]) -> set[str]:
+        reusable = [name for name in unused if not name.startswith(SAVED_PREFIX) and self.read_summary(name)]
+        reusable.sort(key=lambda name: self._summary_file(name).stat().st_mtime, reverse=True)
+        kept, kept_bytes = set(), 0
+        for name in reusable[:MAX_UNUSED_ENTRIES]:
+            if (kept_bytes := kept_bytes + self._read_size(name)) <= MAX_UNUSED_BYTES:
+                kept.add(name)
+        return kept
 
-    def _move_away(self, name: str, scratch: str) -> None:
-        for file in (f"{name}.json", name):
-            with contextlib.suppress(FileNotFoundError):
-                os.rename(self.path(file), f"{scratch}/{file}")
+    def _lock_entry(self, name: str) -> contextlib.AbstractContextManager[int]:
+        os.makedirs(f"{self.directory}/{name}", mode=0o700, exist_ok=True)
+        return locks.lock_directory(f"{self.directory}/{name}")
 
-    def _is_in_use(self, name: str, summary: Summary) -> bool:
-        return 0 < summary.witness_links < os.lstat(self.path(name) + summary.witness.rstrip("/")).st_nlink
+    def _clear(self, name: str) -> None:
+        """Make room in an entry that is new, incomplete or damaged. Its links will lead to the new content."""
+        self._summary_file(name).unlink(missing_ok=True)
+        Path(self.directory, name, "damaged").unlink(missing_ok=True)
+        if os.path.isdir(self.path(name)) and name in users.find_users():
+            # Running containers may have the damaged layer mounted, so it stays until the entry goes.
+            os.rename(self.path(name), f"{self.path(name)}.{RealRng().token(4).hex()}")
+        mounts.remove_tree(self.path(name))
+
+    def _read_size(self, name: str) -> int:
+        return summary.size_bytes if (summary := self.read_summary(name)) else 0
+
+    def _summary_file(self, name: str) -> Path:
+        return Path(self.directory, name, "summary.json")
+
+
+def replace(path: str, create: Callable[[str], object]) -> None:
+    """Replace a file or directory in one step with what `create` makes at another path. Raises OSError."""
+    mounts.remove_tree(temporary := f"{path}.new")
+    try:
+        create(temporary)
+        syscalls.exchange_paths(temporary, path)
+    finally:
+        mounts.remove_tree(temporary)
 
 
 def user_store() -> ImageStore:
-    """Return the store that all of this user's clusters share. Its directory may not exist yet."""
+    """Return the store that all of this user's clusters and templates share. Its directory may not exist yet."""
     return ImageStore(USER_STORE_DIR)
 
 
-def release_rootless_store() -> None:
-    """Delete what no node uses if this process is in a rootless cluster, and the store if that leaves it empty.
-
-    Layers belong to the user's subordinate IDs, so the user could not delete them after removing the last cluster.
-    """
-    if is_in_rootless_cluster():
-        with contextlib.suppress(OSError):
-            user_store().trim(keeps_unused=False)
+def release_unused() -> None:
+    """Trim the store after a cluster or template has gone, and remove it if it is empty and no node is left."""
+    if os.geteuid() != 0:  # Outside a user namespace, the nodes' links cannot be read.
+        return
+    with contextlib.suppress(OSError):
+        remove_former_store()
+    with contextlib.suppress(OSError):
+        # A rootless store's files belong to subordinate IDs, so the user could not delete them later.
+        user_store().trim(keeps_unused=not _IS_ROOTLESS, wait_s=RELEASE_WAIT_S)
+        if not glob.glob("*/nodes", root_dir=STATE_ROOT) and not os.path.exists(TEMPLATES_DIR):
             os.rmdir(USER_STORE_DIR)
-            os.rmdir(os.path.dirname(USER_STORE_DIR))
+            os.rmdir(STATE_ROOT)
+
+
+def remove_former_store() -> None:
+    """Delete the cache from which nodes took hard links before state format 12, which they keep. Raises OSError."""
+    layout = Layout(DEFAULT_CLUSTER_NAME)
+    mounts.remove_tree(layout.former_image_store_dir)
+    if _IS_ROOTLESS:
+        os.rmdir(layout.cache_dir)

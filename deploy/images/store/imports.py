@@ -1,7 +1,7 @@
 """Lets a running node's import of an archive link the layers that another node has already unpacked.
 
 The first node unpacks the archive as usual, while the cluster's other nodes wait. Its new layers and blobs are then
-linked into the user's store. Later nodes get those layers as finished snapshots, so containerd skips them. Sharing is
+moved into the user's store. Later nodes get those layers as finished snapshots, so containerd skips them. Sharing is
 only an optimization: whatever goes wrong with it, the import unpacks what is missing.
 """
 
@@ -15,13 +15,15 @@ from pathlib import Path
 from typing import Final
 
 from argosy import logs
+from argosy.base import syscalls
 from argosy.base.errors import UserError
 from argosy.deploy.images import archive_contents
 from argosy.deploy.images.ctr import Ctr
-from argosy.deploy.images.store import containerd_files, entries, node_links, snapshots, trees
+from argosy.deploy.images.store import containerd_files, entries, snapshots, trees, users
 from argosy.deploy.images.store.entries import ImageStore
 from argosy.deploy.linux import locks
 from argosy.deploy.linux.polling import wait_until
+from argosy.files import mounts
 from argosy.wire.rpc import RpcError
 
 FIRST_NODE_TIMEOUT_S: Final = 60.0
@@ -61,19 +63,23 @@ def _ignoring_failure(archive: str) -> Iterator[None]:
 
 
 def _can_link(store: ImageStore, root: str, ctr: Ctr) -> bool:
-    """Return whether the node's containerd has the directory `root`, on the same mount as the store."""
-    # A node's extra mount may cover the directory. The socket's path leads through the node's root.
-    in_node = f"{ctr.socket.partition('/run/containerd/')[0]}/var/{containerd_files.ROOT_IN_VAR}"
-    if os.geteuid() != 0 or not os.path.isdir(in_node) or not os.path.samefile(root, in_node):
+    """Return whether the node sees the store, and its containerd has the directory `root` on the store's mount."""
+    # An extra mount may cover either, and a joined machine or a node that an earlier release booted lacks the store.
+    node_root = ctr.socket.partition("/run/containerd/")[0]
+    views = {store.directory: store.directory, root: f"/var/{containerd_files.ROOT_IN_VAR}"}
+    if os.geteuid() != 0 or not all(os.path.isdir(node_root + inner) for inner in views.values()):
         return False
-    store.create()
-    return trees.is_same_mount(store.directory, root)
+    return (
+        all(os.path.samefile(outer, node_root + inner) for outer, inner in views.items())
+        and bool(os.statvfs(node_root + store.directory).f_flag & os.ST_RDONLY)
+        and trees.is_same_mount(store.directory, root)
+    )
 
 
 class _SharedImport:
     def __init__(self, store: ImageStore, root: str, snapshotter: snapshots.Snapshotter, archive: str) -> None:
         self._store, self._root, self._snapshotter, self._archive = store, root, snapshotter, archive
-        self._proof = f"archive-{Path(archive).stem}"
+        self._proof = f"accepted-{Path(archive).stem}"
         """An empty entry which says that containerd has accepted this very archive without any linked layer.
 
         An archive may declare a known layer and hold a broken one. That must fail as it would on any other machine.
@@ -94,37 +100,60 @@ class _SharedImport:
         self._missing = {layer: parent for layer, parent in parents.items() if not self._snapshotter.has_layer(layer)}
         if not self._store.is_intact(self._proof):
             return
-        if all(self._store.read_summary(containerd_files.layer_entry(layer)) for layer in self._missing):
+        if all(self._store.is_intact(containerd_files.layer_entry(layer), quickly=True) for layer in self._missing):
             self.close()
-        for layer, parent in list(self._missing.items()):
-            name = containerd_files.layer_entry(layer)
-            if parent not in self._missing and self._store.read_summary(name):
-                path = _below_root(self._snapshotter.prepare(layer, parent))
-                if summary := self._store.take(name, f"{self._root}/{path}"):
-                    node_links.record_links(self._root, {path: summary.fingerprint})
-                    self._snapshotter.commit(layer)
+        with self._store.hold():
+            for layer, parent in list(self._missing.items()):
+                if parent not in self._missing and self._store.is_intact(containerd_files.layer_entry(layer)):
+                    self._link_layer(layer, parent)
                     del self._missing[layer]
 
+    def _link_layer(self, layer: str, parent: str) -> None:
+        """Make a snapshot whose `fs` is a link to the store.
+
+        A commit records the layer's size for the kubelet's statistics, and does not follow a link at `fs` to measure
+        it. During the commit, the snapshot's whole directory is therefore a link to the entry, whose `fs` is real.
+        """
+        name, path = containerd_files.layer_entry(layer), _below_root(self._snapshotter.prepare(layer, parent))
+        os.rmdir(f"{self._root}/{path}")
+        self._store.link(name, f"{self._root}/{path}")
+        snapshot = os.path.dirname(f"{self._root}/{path}")
+        with self._temporary_path() as aside:
+            os.symlink(os.path.dirname(self._store.path(name)), aside)
+            syscalls.exchange_paths(aside, snapshot)
+            try:
+                self._snapshotter.commit(layer)
+            finally:
+                syscalls.exchange_paths(aside, snapshot)
+
     def add_to_store(self) -> None:
-        """Link what the import has written into the store, and replace the blobs that it already has by links."""
+        """Move what the import has written into the store, and replace the blobs that it already has by links."""
         layers = {
             _below_root(self._snapshotter.find_directory(layer)): containerd_files.layer_entry(layer)
             for layer in self._missing
             if self._snapshotter.has_layer(layer)
         }
         blobs = dict(containerd_files.find_blobs(self._root).items() - self._former_blobs.items())
-        for path, name in (layers | blobs).items():
-            summary = self._store.add(name, f"{self._root}/{path}")
-            if summary is None and path in blobs:
-                with self._store.scratch_directory() as scratch:
-                    if summary := self._store.take(name, f"{scratch}/blob"):
-                        os.replace(f"{scratch}/blob", f"{self._root}/{path}")
-            if summary is not None:
-                node_links.record_links(self._root, {path: summary.fingerprint})
-        if entries.ENTRY_NAME.fullmatch(self._proof):
-            self._store.add(self._proof, "", lambda _, target: Path(target).touch())
+        with self._store.hold():
+            for path, name in (layers | blobs).items():
+                # The node keeps a layer that the store has already, because a container may have mounted it by now.
+                if not self._store.move_in(name, f"{self._root}/{path}") and path in blobs:
+                    with self._temporary_path() as link:
+                        self._store.link(name, link)
+                        os.replace(link, f"{self._root}/{path}")
+            if users.ENTRY_NAME.fullmatch(self._proof):
+                self._store.add(self._proof, "", lambda _, target: Path(target).touch())
         self.close()
         self._store.trim()
+
+    @contextlib.contextmanager
+    def _temporary_path(self) -> Iterator[str]:
+        """Yield a free path that containerd's garbage collection does not look at."""
+        mounts.remove_tree(path := f"{self._root}/argosy-link.new")
+        try:
+            yield path
+        finally:
+            mounts.remove_tree(path)
 
     def _take_turn(self) -> bool:
         return locks.try_lock(self._turn)

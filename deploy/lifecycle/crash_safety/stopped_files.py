@@ -19,6 +19,7 @@ from typing import Final
 import msgspec
 
 from argosy.deploy.images import node_sync
+from argosy.deploy.images.store import users
 from argosy.deploy.lifecycle.crash_safety.inventory import DAMAGED, MISSING, Loss
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -99,11 +100,14 @@ def _find_problem(path: str, size: int) -> str:
 
 
 def _list_files(tops: list[str]) -> Iterator[tuple[str, int]]:
-    """Yield the path and size of the first regular files at or below these paths."""
-    below = (f"{parent}/{name}" for top in tops for parent, _, names in os.walk(top) for name in names)
+    """Yield the path and size of the first regular files and links into the image store at or below these paths."""
+    # What a link into the image store leads to is checked when the node boots.
+    walks = (os.walk(top) for top in tops if not users.read_link(top))
+    below = (f"{parent}/{name}" for walk in walks for parent, _, names in walk for name in names)
     for path in itertools.islice(itertools.chain(tops, below), MAX_FILES_PER_TREE):
         with contextlib.suppress(OSError):
-            if stat.S_ISREG((found := os.lstat(path)).st_mode) and "/_uploads/" not in path:
+            found = os.lstat(path)
+            if (stat.S_ISREG(found.st_mode) or users.read_link(path)) and "/_uploads/" not in path:
                 yield path, found.st_size
 
 

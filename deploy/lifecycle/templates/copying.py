@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Final
 
-from argosy.deploy.images.store import node_links, trees
-from argosy.deploy.lifecycle.backup import restore
+from argosy.deploy.images.store import entries, trees, users
+from argosy.deploy.lifecycle.backup import cluster_files, restore
 from argosy.deploy.lifecycle.templates import leases
 from argosy.deploy.lifecycle.templates.directory import Template, TemplateError
-from argosy.deploy.nodes import disks
+from argosy.deploy.nodes import disks, image_links
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-
-MAX_PARALLEL_LINKS: Final = 4
 
 
 def write_copy(
@@ -26,29 +23,41 @@ def write_copy(
 
     Raises DamagedTemplateError too, before anything is written.
     """
-    template.check_images()
+    template.check_images(quickly=True)
+    template.migrate_images()
     steps = restore.CopySteps(template.name, port, leases.release_lease, partial(_link_images, template, layout))
     return restore.restore_files(template.backup, layout, join_network=join_network, copy=steps)
 
 
 def _link_images(template: Template, layout: Layout, config: ClusterConfig) -> None:
-    top, links = os.path.realpath(layout.state_dir), template.description.links
+    if not template.description.links:
+        return
+    top, store = os.path.realpath(layout.state_dir), entries.user_store()
+    sharing = [node.name for node in config.nodes if image_links.can_share(layout, config, node)]
+    if len(sharing) < len(config.nodes):
+        template.check_images()  # Nothing would notice damage in a node's own copy.
+    roots = tuple(f"{os.path.relpath(disks.containerd_dir(layout, name), layout.state_dir)}/" for name in sharing)
+    with store.hold():
+        for path, name in template.description.links.items():
+            target, entry = f"{top}/{path}", users.read_link(template.image_path(name))
+            # An imported template may come from anywhere, and its backup may have made symbolic links.
+            if os.path.realpath(target) != target or os.path.lexists(target):
+                raise TemplateError(f"template {template.name!r} would write outside the cluster, or twice: {path!r}")
+            os.makedirs(os.path.dirname(target), mode=0o700, exist_ok=True)
+            if path.startswith(roots):
+                store.link(entry, target)
+            elif path.startswith(cluster_files.NODES_PREFIX) or not _link_file(store.path(entry), target):
+                trees.copy(store.path(entry), target)
+    for root in filter(os.path.isdir, (f"{top}/{root}" for root in roots)):
+        image_links.mark_checked(root)
 
-    def link(path: str) -> bool:
-        target = f"{top}/{path}"
-        # An imported template may come from anywhere, and its backup may have made symbolic links.
-        if os.path.realpath(target) != target or os.path.lexists(target):
-            raise TemplateError(f"template {template.name!r} would write outside the cluster, or twice: {path!r}")
-        os.makedirs(os.path.dirname(target), mode=0o700, exist_ok=True)
-        return trees.link_or_copy(template.images.path(links[path]), target)
 
-    with ThreadPoolExecutor(MAX_PARALLEL_LINKS) as pool:
-        linked = [path for path, is_linked in zip(links, pool.map(link, links), strict=True) if is_linked]
-    for root in (disks.containerd_dir(layout, node.name) for node in config.nodes):
-        prefix = f"{os.path.relpath(root, layout.state_dir)}/"
-        fingerprints = {
-            path.removeprefix(prefix): summary.fingerprint
-            for path in linked
-            if path.startswith(prefix) and (summary := template.images.read_summary(links[path]))
-        }
-        node_links.record_links(root, fingerprints, is_new_node=True)
+def _link_file(source: str, target: str) -> bool:
+    """Hard-link an image archive or a registry's blob, which no node sees, and return whether that was possible.
+
+    Unlike a symbolic link, it outlasts a loss of the store, so the nodes can import their images from it again.
+    """
+    with contextlib.suppress(OSError):
+        os.link(source, target)
+        return True
+    return False

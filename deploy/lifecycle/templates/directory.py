@@ -1,14 +1,15 @@
 """Where a user's templates are kept, and how they are checked, replaced and removed.
 
-A template is a directory with a backup, `cluster.tar`, and an image store, `images`. The backup has everything that a
-copy can change, and the store has what copies link. See docs/guides/operating/upgrading.md for the format.
+A template is a directory with a backup, `cluster.tar`, and a directory `images`. The backup has everything that a
+copy can change, and `images` has a symbolic link into the image store for each layer and blob.
 
 It is written under another name and then renamed. Readers hold a shared lock on it, so it is never replaced or
 removed while a copy is being made.
 
-The format's number is `template_format` in the backup's `backup.json`. In format 1, `cluster.tar` has the disks,
-containerd's databases and a `template.json`, which lists the ready workloads and the paths that copies link from
-`images`. An export is a backup archive of `template.json`, `cluster.tar` and `images`.
+The format's number is `template_format` in the backup's `backup.json`. `cluster.tar` has the disks, containerd's
+databases and a `template.json`, which lists the ready workloads and the paths that copies take from `images`. In
+format 1, `images` has the files themselves until the first copy migrates them. An export is a backup archive of
+`template.json`, `cluster.tar`, and `images` with the files themselves.
 """
 
 from __future__ import annotations
@@ -26,7 +27,8 @@ import msgspec
 from argosy.base import syscalls
 from argosy.base.errors import UserError
 from argosy.base.well_known import TEMPLATES_DIR
-from argosy.deploy.images.store.entries import ENTRY_NAME, ImageStore
+from argosy.deploy.images.store import entries, migration, trees, users
+from argosy.deploy.images.store.trees import Summary
 from argosy.deploy.lifecycle.backup import archive
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupReader, NewerFormatError
 from argosy.deploy.lifecycle.templates.workloads import Workload
@@ -36,7 +38,7 @@ from argosy.deploy.spec.layout import check_cluster_name, is_cluster_name
 from argosy.deploy.spec.shared_directory import create_in
 from argosy.files import atomic_file, mounts, open_files
 
-FORMAT_VERSION: Final = 1
+FORMAT_VERSION: Final = 2
 BACKUP_FILE: Final = "cluster.tar"
 IMAGES_DIR: Final = "images"
 _PARTIAL_SUFFIX: Final = ".partial"
@@ -60,7 +62,7 @@ class Description(msgspec.Struct, frozen=True):
     architecture: str
     containerd_version: tuple[int, ...]
     links: dict[str, str]
-    """The entry of the image store for each path, relative to the state directory, that the backup leaves out."""
+    """The name in `images` for each path, relative to the state directory, that the backup leaves out."""
     workloads: list[Workload]
 
 
@@ -73,20 +75,41 @@ class Template:
     backup: BackupReader
     description: Description
 
-    @property
-    def images(self) -> ImageStore:
-        return ImageStore(f"{self.directory}/{IMAGES_DIR}")
+    def image_path(self, name: str) -> str:
+        """Return a path that leads to one of the template's layers or blobs."""
+        return f"{self.directory}/{IMAGES_DIR}/{name}"
 
-    def check_images(self) -> None:
-        """Raise DamagedTemplateError if a layer or blob is missing or has changed."""
-        for entry in sorted(set(self.description.links.values())):
-            if not ENTRY_NAME.fullmatch(entry) or not self.images.is_intact(entry):
-                raise _damaged(self.name, f"{self.images.path(entry)} is missing or has changed")
+    def list_images(self) -> list[str]:
+        """Return the names of the layers and blobs, each once however many nodes have it."""
+        return sorted(set(self.description.links.values()))
+
+    def check_images(self, *, quickly: bool = False) -> None:
+        """Raise DamagedTemplateError if a layer or blob is missing or has changed. See `ImageStore.is_intact`."""
+        for name in self.list_images():
+            if not users.ENTRY_NAME.fullmatch(name) or not self._is_intact(name, quickly=quickly):
+                raise _damaged(self.name, f"{self.image_path(name)} is missing or has changed")
+
+    def migrate_images(self) -> None:
+        """Move the checked images of format 1 into the image store. Raises OSError."""
+        if names := self.list_images():
+            with locks.lock_directory(f"{self.directory}/{IMAGES_DIR}"):  # Several copies may start at once.
+                migration.migrate_template(list(map(self.image_path, names)))
 
     def measure_bytes(self) -> int:
-        """Return the template's size, in which an image counts once however many nodes have it."""
-        summaries = filter(None, map(self.images.read_summary, set(self.description.links.values())))
+        """Return the template's size with its images, some of which it may share."""
+        summaries = filter(None, map(self._read_summary, self.list_images()))
         return os.path.getsize(self.backup.path) + sum(summary.size_bytes for summary in summaries)
+
+    def _is_intact(self, name: str, *, quickly: bool) -> bool:
+        path, store = self.image_path(name), entries.user_store()
+        if (summary := migration.read_template_summary(path)) and trees.has_fingerprint(path, summary.fingerprint):
+            return True
+        # This is second, because a copy may migrate the template meanwhile.
+        return bool(entry := users.read_link(path)) and store.is_intact(entry, quickly=quickly)
+
+    def _read_summary(self, name: str) -> Summary | None:
+        entry = users.read_link(path := self.image_path(name))
+        return entries.user_store().read_summary(entry) if entry else migration.read_template_summary(path)
 
 
 def template_dir(name: str) -> str:
@@ -124,7 +147,7 @@ def open_template(name: str) -> Iterator[Template]:
     directory = template_dir(name)
     with contextlib.ExitStack() as stack:
         try:
-            ImageStore(TEMPLATES_DIR).check_private()
+            entries.check_private(TEMPLATES_DIR)
             held = stack.enter_context(locks.lock_directory(directory, shared=True))
             if not os.path.samestat(os.fstat(held), os.stat(directory)):  # It was replaced while we waited.
                 stack.enter_context(locks.lock_directory(directory, shared=True))
@@ -172,12 +195,14 @@ def create_template(name: str, *, replace: bool) -> Iterator[str]:
         os.mkdir(f"{partial}/new", 0o700)
         yield f"{partial}/new"
         open_files.sync_file_system(partial)
+        if os.path.isdir(store := entries.user_store().directory) and not trees.is_same_mount(partial, store):
+            open_files.sync_file_system(store)
         _put_in_place(name, f"{partial}/new")
         atomic_file.sync_parent(template_dir(name))
 
 
 def remove_template(name: str) -> None:
-    """Delete a template, even a damaged one. Its copies keep their links. Raises TemplateError or OSError."""
+    """Delete a template, even a damaged one. The store keeps what its copies use. Raises TemplateError or OSError."""
     if check_cluster_name(name) not in list_names():
         raise _describe_missing(name)
     with _changing(name):
@@ -191,9 +216,10 @@ def _changing(name: str) -> Iterator[str]:
     with contextlib.ExitStack() as stack:
 
         def lock() -> None:
-            ImageStore(TEMPLATES_DIR).create()
+            entries.create_private(TEMPLATES_DIR)
             stack.enter_context(locks.hold_file_lock(f"{TEMPLATES_DIR}/.{name}.lock", wait=False))
 
+        stack.callback(entries.release_unused)
         stack.callback(_remove_empty_directories)
         try:
             create_in(os.path.dirname(TEMPLATES_DIR), lock)

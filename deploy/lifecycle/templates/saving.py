@@ -1,7 +1,7 @@
 """Implements `argosy template save`: writes a backup that leaves out what copies can link, and stores that beside it.
 
-Layers and blobs are copied once, not linked. A template is not a cache, so neither the original nor damage to the
-user's image store may reach it.
+The template links to the layers and blobs that the cluster has from the image store. The others, such as pulled ones,
+are copied into the store, because the cluster's nodes can still change them.
 """
 
 from __future__ import annotations
@@ -19,15 +19,14 @@ from argosy.base import well_known
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos import journal
 from argosy.deploy.images import node_sync
-from argosy.deploy.images.store import containerd_files, node_links, trees
-from argosy.deploy.images.store.entries import ImageStore
+from argosy.deploy.images.store import containerd_files, entries, migration, users
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import cluster_files, create, unsaved_volumes
 from argosy.deploy.lifecycle.crash_safety import losses, restart_check
 from argosy.deploy.lifecycle.templates import directory
 from argosy.deploy.lifecycle.templates.directory import Description, TemplateError
 from argosy.deploy.lifecycle.templates.workloads import Workload
-from argosy.deploy.nodes import containerd, disks
+from argosy.deploy.nodes import containerd, disks, image_links
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock, architecture
@@ -73,10 +72,8 @@ def write_template(layout: Layout, config: ClusterConfig, target: str, workloads
     Raises TemplateError, BackupError, CommandError or OSError.
     """
     links = {} if config.api_only else _find_links(layout, config)
-    store = ImageStore(f"{target}/{directory.IMAGES_DIR}")
-    for entry, path in {entry: path for path, entry in links.items()}.items():
-        store.create()
-        store.add(entry, f"{layout.state_dir}/{path}", trees.copy)
+    if links:
+        _store_images(layout, links, f"{target}/{directory.IMAGES_DIR}")
     description = Description(
         saved_at=times.rfc3339(RealClock().now()),
         nodes=len(config.nodes),
@@ -87,7 +84,7 @@ def write_template(layout: Layout, config: ClusterConfig, target: str, workloads
         workloads=list(workloads),
     )
     roots = {os.path.relpath(disks.containerd_dir(layout, node.name), layout.state_dir) for node in config.nodes}
-    records = {f"{root}/{name}" for root in roots for name in node_links.FILES}
+    records = {f"{root}/{migration.RECORD_FILE}" for root in roots}
 
     def is_excluded(name: str) -> bool:
         return name in links or name in records or (cluster_files.is_excluded(name) and name not in roots)
@@ -102,8 +99,20 @@ def write_template(layout: Layout, config: ClusterConfig, target: str, workloads
     create.create_backup(layout, saved, f"{target}/{directory.BACKUP_FILE}", with_disks=True, template=parts)
 
 
+def _store_images(layout: Layout, links: dict[str, str], images_dir: str) -> None:
+    paths = {f"{layout.state_dir}/{path}": name for path, name in links.items()}
+    # Of the nodes that have a layer, one that has it from the store comes last, and so is chosen.
+    chosen = {paths[path]: path for path in sorted(paths, key=os.path.islink)}
+    os.mkdir(images_dir, 0o700)
+    with (store := entries.user_store()).hold():
+        for name, path in chosen.items():
+            if not (entry := users.read_link(path)):
+                store.add(entry := entries.new_saved_name(), path)
+            store.link(entry, f"{images_dir}/{name}")
+
+
 def _find_links(layout: Layout, config: ClusterConfig) -> dict[str, str]:
-    """Return the name in the template's store of each path, relative to the state directory, that never changes."""
+    """Return the name in `images` of each path, relative to the state directory, that never changes."""
     links = {
         name: f"{match.lastgroup}-{match[match.lastgroup or 0]}"
         for name, _ in cluster_files.files_to_back_up(layout, config)
@@ -116,7 +125,7 @@ def _find_links(layout: Layout, config: ClusterConfig) -> dict[str, str]:
     for node in config.nodes:
         disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)
         root = disks.containerd_dir(layout, node.name)
-        if damaged := containerd_files.find_damaged_database(root) or node_links.find_damaged(root):
+        if damaged := containerd_files.find_damaged_database(root) or image_links.find_damaged(root):
             raise TemplateError(f"{damaged} is damaged; the cluster's next start repairs that, so save it again then")
         try:
             shareable = containerd_files.find_shareable(root)

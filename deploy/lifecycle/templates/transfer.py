@@ -9,8 +9,7 @@ from typing import Final
 import msgspec
 
 from argosy.base import well_known
-from argosy.deploy.images.store import trees
-from argosy.deploy.images.store.entries import ENTRY_NAME, ImageStore
+from argosy.deploy.images.store import entries, trees, users
 from argosy.deploy.lifecycle.backup import archive
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupReader, NewerFormatError
 from argosy.deploy.lifecycle.templates import directory
@@ -29,9 +28,9 @@ def export_template(template: Template, path: str) -> None:
     with archive.create(path, template.backup.metadata) as writer:
         writer.add_bytes(archive.TEMPLATE_FILE, msgspec.json.encode(template.description))
         writer.add_file(BACKUP_FILE, template.backup.path)
-        for entry in sorted(set(template.description.links.values())):
-            add = writer.add_tree if os.path.isdir(template.images.path(entry)) else writer.add_file
-            add(f"{IMAGES_DIR}/{entry}", template.images.path(entry))
+        for name in template.list_images():
+            add = writer.add_tree if os.path.isdir(template.image_path(name)) else writer.add_file
+            add(f"{IMAGES_DIR}/{name}", template.image_path(name))
 
 
 def open_export(path: str) -> tuple[BackupReader, Description]:
@@ -74,19 +73,30 @@ def _find_mismatch(saved: Description) -> str:
 
 def import_template(reader: BackupReader, description: Description, name: str, *, replace: bool) -> None:
     """Make a template from an opened export. Raises TemplateError, BackupError or OSError."""
-    entries = set(filter(ENTRY_NAME.fullmatch, description.links.values()))
+    images = set(filter(users.ENTRY_NAME.fullmatch, description.links.values()))
 
     def is_image(member: str) -> bool:
         top, _, rest = member.partition("/")
-        return top == IMAGES_DIR and rest.partition("/")[0] in entries
+        return top == IMAGES_DIR and rest.partition("/")[0] in images
 
     with directory.create_template(name, replace=replace) as target:
         reader.copy(BACKUP_FILE, f"{target}/{BACKUP_FILE}")
         reader.extract(target, is_image)
-        store = ImageStore(f"{target}/{IMAGES_DIR}")
-        for entry in entries:
-            # They are computed here, because another file system may keep times less exactly.
-            if os.path.exists(store.path(entry)) and not os.path.islink(store.path(entry)):
-                store.write_summary(entry, trees.summarize(store.path(entry)))
+        if images:
+            _move_into_store([f"{target}/{IMAGES_DIR}/{image}" for image in images])
         with directory.read_template(name, target) as template:
-            template.check_images()
+            template.check_images(quickly=True)
+
+
+def _move_into_store(paths: list[str]) -> None:
+    """Replace extracted layers and blobs with links. An export's own links are deleted, as they may lead anywhere."""
+    with (store := entries.user_store()).hold():
+        for path in filter(os.path.lexists, paths):
+            entry = entries.new_saved_name()
+            if os.path.islink(path):
+                os.unlink(path)
+            elif trees.is_same_mount(os.path.dirname(path), store.directory):
+                store.move_in(entry, path)
+            else:
+                store.add(entry, path)
+                store.replace_with_link(entry, path)

@@ -99,10 +99,12 @@ images:
     - Nodes pick their own platform from a multi-platform image.
     - A loaded image can replace a built-in one, such as busybox. Removing the replacement restores the original.
   The image store:
-    - Without root, the store is in ~/.local/state/argosy/cache, and `argosy down` prunes it. Users never share a store.
-    - A node on another file system, as with --node-disk, unpacks its own copy, and so does a node that pulls an image.
-    - A node notices an overwritten file when it next boots, and loads or pulls its images again.
-    - In containers, an image's files have several links, so gzip needs --force to compress one in place.
+    - Without root, the store is in ~/.local/state/argosy/clusters/.images, and `argosy down` prunes it. Users never share
+      a store.
+    - A node has its own copy of the images that it pulls. It has its own copy of all images if it is a joined machine, or
+      is on another file system, as with --node-disk.
+    - With hostUsers set to false, the first container of an image on a node waits until the node has copied its layers.
+    - Every node can read the whole store, including the images of your other clusters.
   Registries:
     - Passwords are stored, readable only by root, in /var/lib/argosy/NAME/registries.json and in each node's containerd
       configuration. imagePullSecrets take precedence.

@@ -204,7 +204,7 @@ def test_a_template_is_exported_and_its_copy_links_its_images(user: User) -> Non
     (user.home / "app.tar").write_bytes(oci.build_archive([oci.Image(["docker.io/library/app:1"], [layer], {})]))
     user.argosy("image load", "app.tar")
     listed = user.run(sys.executable, "-m", "argosy.cli", "image", "store", "list").stdout
-    assert "in use" in listed and f"{user.home}/.local/state/argosy/cache" in listed
+    assert "in use" in listed and f"{user.home}/.local/state/argosy/clusters/.images" in listed
     user.argosy("template save", "web")
     user.argosy("down")
     template("export", "web", "web.tar")

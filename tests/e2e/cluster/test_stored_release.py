@@ -11,11 +11,12 @@ from pathlib import Path
 import pytest
 
 from argosy.base.well_known import STATE_ROOT, TEMPLATES_DIR
+from argosy.deploy.images.store import entries
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.spec.layout import Layout
 from argosy.host import architecture
 from argosy.testing import Cluster, run
-from tests.stored import RELEASES
+from tests.stored import IMAGES, RELEASES
 from tests.stored.reservation import lock_name
 from tests.stored.write_release import IMAGE_FILE, IMAGE_TEXT, NAME, PODS, SHELF, TAR_FLAGS
 
@@ -34,6 +35,14 @@ def each(archives: list[Path] | tuple[Path, ...]) -> pytest.MarkDecorator:
 def extract(archive: Path, directory: Path | str, *members: str, strip: int = 0) -> None:
     place = [f"--directory={directory}", f"--strip-components={strip}"]
     run(["tar", "--extract", *TAR_FLAGS, f"--file={archive}", *place, *members])
+
+
+def extract_with_images(archive: Path, member: str) -> None:
+    """Extract a cluster or template, and add the archive's entries of the image store to those that exist."""
+    with entries.user_store().hold():
+        if "./state/.images/" in run(["tar", "--list", f"--file={archive}"]).stdout:
+            extract(archive, STATE_ROOT, "--skip-old-files", "./state/.images", strip=2)
+        extract(archive, STATE_ROOT, f"./state/{member}", strip=2)
 
 
 def argosy(*arguments: str, check: bool = True) -> str:
@@ -66,18 +75,18 @@ def check_pods(cluster: Cluster) -> None:
     for pod in PODS:
         cluster.wait(f"pod/{pod}", "condition=Ready", timeout_s=120)
         # The image has no shell, so another container reads its files.
-        script = f"cd /proc/1/root; cat data/owner {IMAGE_FILE}; stat -c ' %s' {IMAGE_FILE}"
+        script = f"cd /proc/1/root; cat data/owner {IMAGE_FILE}; stat -c ' %s %h' {IMAGE_FILE}"
         image = ["--image=busybox", "--image-pull-policy=Never"]
         cluster.kubectl("debug", pod, *image, "--target=app", "--container=look", "--", "sh", "-c", script)
     for pod in PODS:
         cluster.eventually(
-            lambda pod=pod: cluster.kubectl("logs", pod, "-clook"), equals=f"{pod}{IMAGE_TEXT} {len(IMAGE_TEXT)}\n"
+            lambda pod=pod: cluster.kubectl("logs", pod, "-clook"), equals=f"{pod}{IMAGE_TEXT} {len(IMAGE_TEXT)} 1\n"
         )
 
 
-@each(RELEASES)
+@each([*RELEASES, *IMAGES])
 def test_a_cluster_starts_with_its_objects_volumes_and_images(archive: Path, cluster: Cluster) -> None:
-    extract(archive, STATE_ROOT, f"./state/{NAME}", strip=2)
+    extract_with_images(archive, NAME)
     cluster.argosy("start", timeout_s=180)
     check_objects(cluster)
     if archive.name.startswith("release-0.4.0"):
@@ -85,10 +94,10 @@ def test_a_cluster_starts_with_its_objects_volumes_and_images(archive: Path, clu
     check_pods(cluster)
 
 
-@each(WHOLE)
+@each([*WHOLE, *IMAGES])
 def test_a_template_gives_a_copy_that_outlives_it(archive: Path, cluster: Cluster) -> None:
     Path(TEMPLATES_DIR).mkdir(mode=0o700, exist_ok=True)
-    extract(archive, TEMPLATES_DIR, f"./state/.templates/{NAME}", strip=3)
+    extract_with_images(archive, f".templates/{NAME}")
     cluster.argosy("up", "--template", NAME, timeout_s=180)
     argosy("template", "remove", NAME)
     check_objects(cluster)

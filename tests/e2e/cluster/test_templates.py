@@ -108,7 +108,9 @@ def keep() -> Iterator[Callable[[Cluster], Cluster]]:
 
 
 def install(cluster: Cluster, scratch: Path) -> None:
-    layers = [builtin.build_busybox_layer(), oci.Layer(files={"version": (b"saved", 0o644)}).to_tar()]
+    # Other tests must not share a layer that this one damages.
+    files = {"version": (b"saved", 0o644), "owner": (cluster.name.encode(), 0o644)}
+    layers = [builtin.build_busybox_layer(), oci.Layer(files=files).to_tar()]
     (scratch / "image.tar").write_bytes(oci.build_archive([oci.Image([IMAGE], layers, {"Env": ["PATH=/bin"]})]))
     cluster.load_image(scratch / "image.tar")
     cluster.apply(*OBJECTS)
@@ -148,7 +150,7 @@ def test_copies_work_at_once_and_share_only_their_images(name: str, keep, cluste
     assert first.get("lease", "leader")["spec"] == released
     assert original.get("lease", "leader")["spec"] == LEASE["spec"]
     assert find_in_layer(first.state, "version").samefile(find_in_layer(saved, "version"))
-    assert not find_in_layer(original.state, "version").samefile(find_in_layer(saved, "version"))
+    assert first.exec("web", "stat", "-c", "%h", "/version") == "1\n"
     checkpoints = {(each.state / "nodes/node-1/images.json").stat().st_mtime_ns for each in (original, first)}
     assert len(checkpoints) == 1, "the copy has imported its images again"
 
@@ -156,10 +158,13 @@ def test_copies_work_at_once_and_share_only_their_images(name: str, keep, cluste
     first.kubectl("delete", "lease", "leader")
     assert read_state(name) == "ok"
     template_command("remove", name)
+    original.stop()
+    first.stop()
+    run([sys.executable, "-m", "argosy.cli", "image", "store", "prune"])
     assert second.exec("web", "cat", "/version", "/data/log") == "savedstart\nstart\n"
     assert second.get("lease", "leader")["spec"] == released
 
-    # A node notices that root has written into a layer, and imports the image again.
+    # A node notices that the host's root has written into a layer, and imports the image again.
     second.argosy("stop", timeout_s=300)
     os.truncate(find_in_layer(second.state, "version"), 1)
     second.argosy("start", timeout_s=300)

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 
 from argosy.deploy.images import builtin, catalog, node_sync, oci
 from argosy.deploy.images.ctr import Ctr
-from argosy.deploy.images.store import entries, node_links
+from argosy.deploy.images.store import entries
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.nodes import disks, image_recovery, initial_images
@@ -37,14 +38,16 @@ def store(layout: Layout, image_store: Path) -> Path:
 
 
 def find_busybox(top: Path | str) -> Path:
-    return next(Path(top).rglob("bin/busybox"))
+    return next(path for depth in ("*", "*/snapshots/*") for path in Path(top).glob(f"{depth}/fs/bin/busybox"))
 
 
 def test_a_new_node_links_the_images_and_imports_nothing(layout: Layout, store: Path, monkeypatch) -> None:
-    initial_images.fill_new_node(layout, "node-1")
+    initial_images.fill_new_node(layout, "node-1", can_share=True)
     root = Path(disks.containerd_dir(layout, "node-1"))
     assert find_busybox(root).samefile(find_busybox(store))
-    assert [path.stat().st_nlink for path in root.glob("*/*.db")] == [1, 1]
+    assert [path.stat().st_nlink for path in (find_busybox(root), *root.glob("*/*.db"))] == [1, 1, 1]
+    initial_images.fill_new_node(layout, "node-2", can_share=False)
+    assert not find_busybox(disks.containerd_dir(layout, "node-2")).samefile(find_busybox(store))
 
     Lan(layout).ensure_members([NetworkMember("node-1", node_ip(1), is_node=True)])
     register_process(layout, "node-1", boot(layout, 1))
@@ -62,17 +65,23 @@ def test_a_new_node_links_the_images_and_imports_nothing(layout: Layout, store: 
 def test_a_used_node_and_one_with_other_images_get_nothing(layout: Layout, store: Path) -> None:
     used, new = (Path(disks.containerd_dir(layout, name)) for name in ("node-1", "node-2"))
     used.mkdir(parents=True)
-    initial_images.fill_new_node(layout, "node-1")
+    initial_images.fill_new_node(layout, "node-1", can_share=True)
     assert list(used.iterdir()) == []
 
     Path(node_sync.builtin_archive_path(layout)).write_bytes(oci.build_archive(builtin.build_images()[:1]))
-    initial_images.fill_new_node(layout, "node-2")
+    initial_images.fill_new_node(layout, "node-2", can_share=True)
     assert not new.exists()
 
 
 @pytest.mark.parametrize(
     ("pattern", "size_bytes"),
-    [("images-*/*.bolt/meta.db", 20000), ("**/*", None), ("**/*", 0), ("blob-*", 9), ("layer-*/bin/wget", None)],
+    [
+        ("images-*/fs/*.bolt/meta.db", 20000),
+        ("**/*", None),
+        ("**/*", 0),
+        ("blob-*/fs", 9),
+        ("layer-*/fs/bin/wget", None),
+    ],
 )
 def test_a_damaged_store_is_not_used_and_is_rebuilt(
     layout: Layout, store: Path, pattern: str, size_bytes: int | None
@@ -83,26 +92,26 @@ def test_a_damaged_store_is_not_used_and_is_rebuilt(
         path.unlink() if size_bytes is None else os.truncate(path, size_bytes)
     root = Path(disks.containerd_dir(layout, "node-1"))
 
-    initial_images.fill_new_node(layout, "node-1")
+    initial_images.fill_new_node(layout, "node-1", can_share=True)
     assert list(root.parent.glob("*")) == []
 
     fill_store(layout)
-    initial_images.fill_new_node(layout, "node-1")
+    initial_images.fill_new_node(layout, "node-1", can_share=True)
     assert find_busybox(root).read_bytes() == Path(builtin.busybox_path()).read_bytes()
     assert {entry.state for entry in entries.user_store().inspect()} == {"in use", "unused"}
 
 
-def test_a_stopped_node_survives_the_stores_removal_and_discards_a_damaged_layer(layout: Layout, store: Path) -> None:
+@pytest.mark.parametrize("is_store_lost", [True, False])
+def test_a_stopped_node_keeps_its_layers_and_discards_damaged_ones(
+    layout: Layout, store: Path, is_store_lost
+) -> None:
     node, root = NodeConfig("node-1", 1, 1, 1 << 30), Path(disks.containerd_dir(layout, "node-1"))
-    initial_images.fill_new_node(layout, "node-1")
-    find_busybox(store).rename(kept := store.parent / "busybox")
-    for name in entries.user_store().list_names():
-        entries.user_store().remove(name)
+    initial_images.fill_new_node(layout, "node-1", can_share=True)
+    entries.user_store().trim(keeps_unused=False)
     image_recovery.recover_images(layout, node)
-    assert find_busybox(root).samefile(kept)
+    assert find_busybox(root).read_bytes() == Path(builtin.busybox_path()).read_bytes()
 
-    os.truncate(kept, 100)
-    assert Path(node_links.find_damaged(str(root)), "bin/busybox").samefile(kept)
+    shutil.rmtree(store) if is_store_lost else os.truncate(find_busybox(store), 100)
     image_recovery.recover_images(layout, node)
     assert list(root.parent.iterdir()) == []
     assert not Path(layout.node_dir("node-1"), "images.json").exists()
@@ -110,5 +119,5 @@ def test_a_stopped_node_survives_the_stores_removal_and_discards_a_damaged_layer
 
 def test_a_store_that_others_can_write_to_is_not_used(layout: Layout, store: Path) -> None:
     os.chown(store, 1000, 1000)
-    initial_images.fill_new_node(layout, "node-1")
+    initial_images.fill_new_node(layout, "node-1", can_share=True)
     assert not os.path.exists(disks.containerd_dir(layout, "node-1"))

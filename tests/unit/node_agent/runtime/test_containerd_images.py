@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -131,3 +132,19 @@ async def test_home_is_the_root_only_for_a_user_that_the_image_does_not_know(
     config = rt.ContainerConfig("main", 0, "sha256:a", "a", security=rt.SecurityContext(run_as_user=uid), **changes)
     await CriRuntime(containerd).create_container("sandbox", config, SANDBOX)
     assert (containerd.homes, containerd.views) == ([home], {})
+
+
+@pytest.mark.parametrize("ids", [None, rt.IdRange(65536, 65536)])
+@scene(real_time)
+async def test_only_a_user_namespace_needs_copies_of_linked_layers(*, ids: rt.IdRange | None, tmp_path: Path) -> None:
+    for directory in ("own", "store"):
+        (tmp_path / directory).mkdir()
+    (tmp_path / "store/file").write_text("kept")
+    (layer := tmp_path / "fs").symlink_to(tmp_path / "store")
+    containerd = FakeContainerd(layers=f"{tmp_path}/own:{layer}")
+    sandbox = replace(SANDBOX, security=rt.SecurityContext(user_namespace_ids=ids))
+    for _ in range(2):
+        await CriRuntime(containerd).create_container("sandbox", rt.ContainerConfig("main", 0, "a", "a"), sandbox)
+    assert (layer / "file").read_text() == "kept"
+    assert [path.name for path in tmp_path.iterdir() if path.is_symlink()] == ["fs.shared" if ids else "fs"]
+    assert containerd.views == {}
