@@ -129,6 +129,7 @@ class LayerBuilder:
         entry = tarfile.TarInfo(new)
         entry.type, entry.mode = member.type, member.mode & 0o7777
         entry.uid, entry.gid, entry.size = member.uid, member.gid, member.size
+        entry.mtime = member.mtime  # dpkg keeps it too, and gzip fails on a file whose time is zero.
         data = b""
         if member.issym():
             entry.linkname = member.linkname

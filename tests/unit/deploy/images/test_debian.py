@@ -94,7 +94,7 @@ def test_layer_has_the_files_in_a_merged_usr() -> None:
     layer = deb_layer.build_layer([package], b"busybox", ["ls", "sh", "wget"])
     found = members(layer)
     assert content(layer, "usr/bin/ls") == b"real"
-    assert (found["usr/bin/ls"].mode, found["usr/bin/ls"].uid, found["usr/bin/ls"].mtime) == (0o4755, 33, 0)
+    assert (found["usr/bin/ls"].mode, found["usr/bin/ls"].uid, found["usr/bin/ls"].mtime) == (0o4755, 33, 12345)
     assert found["bin"].linkname == "usr/bin" and found["lib"].linkname == "usr/lib"
     assert found["usr/bin/sh"].linkname == "busybox"
     assert content(layer, "usr/bin/wget") == wget.WRAPPER_SCRIPT and found["usr/bin/wget"].mode == 0o755
