@@ -1,4 +1,4 @@
-"""Declares what may be in a cluster's state and run directories, and in the machine's cache.
+"""Declares what may be in a cluster's state and run directories, and in the machine's cache and image store.
 
 Each declaration is an attribute of `argosy.deploy.spec.layout.Layout`, and is the only source of its path. So nothing
 can be written there that `argosy down`, the check at startup and the tests of damaged files do not know.
@@ -19,6 +19,7 @@ class Area(enum.Enum):
     STATE = "state_dir"
     RUN = "run_dir"
     CACHE = "cache_dir"
+    IMAGES = "image_store_dir"
 
 
 @dataclass(frozen=True)

@@ -16,10 +16,10 @@ from typing import Final
 from argosy.base.ip_families import IPV4
 from argosy.base.well_known import DEFAULT_CLUSTER_NAME as DEFAULT_CLUSTER_NAME
 from argosy.base.well_known import HOLLOW_LABEL as HOLLOW_LABEL
-from argosy.base.well_known import LOGS_ROOT, RUN_ROOT, STATE_ROOT, SYSTEM_STATE_ROOT
+from argosy.base.well_known import IMAGE_STORE_DIR, LOGS_ROOT, RUN_ROOT, STATE_ROOT, SYSTEM_STATE_ROOT
 from argosy.deploy.spec.entries import Area, Declaration, Entries, Entry
 
-STATE, RUN, CACHE = Area.STATE, Area.RUN, Area.CACHE
+STATE, RUN, CACHE, IMAGES = Area.STATE, Area.RUN, Area.CACHE, Area.IMAGES
 CACHE_ROOT: Final = "/var/cache/argosy" if STATE_ROOT == SYSTEM_STATE_ROOT else f"{os.path.dirname(STATE_ROOT)}/cache"
 """Root's is not under a home directory, which `sudo` may take from a user who must not choose what root runs."""
 
@@ -212,9 +212,14 @@ class Layout:
         """The directory of what all of this user's clusters share, and can make again."""
         return CACHE_ROOT
 
+    @property
+    def image_store_dir(self) -> str:
+        """The directory of the unpacked images that this user's nodes and templates link to."""
+        return IMAGE_STORE_DIR
+
     @classmethod
     def list_declarations(cls, area: Area) -> list[Declaration]:
-        """Return the declarations of everything that Argosy writes in one of the three directories."""
+        """Return the declarations of everything that Argosy writes in one of these directories."""
         return [item for item in vars(Layout).values() if isinstance(item, Declaration) and item.area is area]
 
     @classmethod
@@ -365,9 +370,15 @@ class Layout:
     # ---- the cache directory
 
     former_image_store_dir = Entry(CACHE, "containerd")
-    """The unpacked images before state format 12. They are now in `well_known.IMAGE_STORE_DIR`."""
+    """The unpacked images before state format 12."""
     pulled_images_dir = Entry(CACHE, "pulled")
     """The public images that clusters have pulled (`argosy.deploy.images.pull_cache`)."""
+
+    # ---- the image store
+
+    _image_store_entry = Entries(IMAGES, "*-*")
+    """A layer or blob, or a scratch directory (`argosy.deploy.images.store.entries`)."""
+    _image_store_log = Entry(IMAGES, "prepare.log")
 
     # ---- locks and logs
 

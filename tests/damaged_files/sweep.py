@@ -125,8 +125,8 @@ class Sweep:
             trial.apply()
         images = Path(disks.containerd_dir(self._site.layout, "node-1"))
         is_whole = images.exists() and not any(trial.path.is_relative_to(images) for trial in batch)
-        if is_whole and any(trial.area is Area.CACHE for trial in batch):
-            Damage.DELETE.apply(images)  # Only a node without images reads the cache.
+        if is_whole and any(trial.kind.startswith("images-") for trial in batch):
+            Damage.DELETE.apply(images)  # Only a node without images reads these databases.
 
     def _finish(self, batch: Sequence[Trial], started: subprocess.CompletedProcess[str]) -> None:
         if is_refused := is_refusal("start", started, batch):
@@ -192,7 +192,7 @@ def _select(site: Site, phase: str) -> list[Trial]:
 
 
 def _mount_private_directories() -> None:
-    """Cover /var and /run, so that the sweep has a cache of its own on the same mount as the cluster."""
+    """Cover /var and /run, so that the sweep has an image store of its own on the same mount as the cluster."""
     for name in ("var/lib", "var/cache", "var/log", "var/tmp", "run"):
         os.makedirs(f"live/{name}")
     for name in ("var", "run"):

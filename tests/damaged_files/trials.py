@@ -20,12 +20,12 @@ from tests.damaged_files.damage import Damage
 _VARIABLE = re.compile(
     r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{12,}|(?<=sha256/)[0-9a-f]{2}(?=/)|\d+|(?<=^controls/)[a-z]+-\d+(?=\.ctl)"
 )
-_UNPACKED = re.compile(r"(/fs|/layer-\*)/.+")
+_UNPACKED = re.compile(r"(/fs)/.+")
 """All the files of an unpacked layer are of one kind."""
 _APPLICATION_DATA = re.compile(r".*/local-path/[^/]+/.+")
 _DEEP_DIRECTORIES = re.compile(r".*/(var/lib/(containerd|kubelet|local-path/[^/]+)|var/\.root)")
-_MAX_DIRECTORY_DEPTH = {Area.STATE: 3, Area.RUN: 2, Area.CACHE: 1}
-_CHECKED_AS_ONE = re.compile(r".*/(var/lib/containerd|stores|images/loaded)\b|/var/cache/argosy/\w+")
+_MAX_DIRECTORY_DEPTH = {Area.STATE: 3, Area.RUN: 2, Area.CACHE: 1, Area.IMAGES: 1}
+_CHECKED_AS_ONE = re.compile(r".*/(var/lib/containerd|stores|images/loaded)\b|/var/cache/argosy/\w+|.*/\.images")
 """One damaged file makes Argosy discard or refuse all of these, which would hide what it does about a second."""
 
 

@@ -127,12 +127,13 @@ class ImageStore:
                 self._summary_file(name).write_text(json.dumps(asdict(trees.summarize(self.path(name)))), "ascii")
 
     def move_in(self, name: str, path: str) -> bool:
-        """Make a path on the store's mount an entry, and leave a link there. Return False if an intact one exists.
+        """Make a path on the store's mount an entry, and leave a link there. Return whether that was done.
 
-        The path never ceases to exist, and an overlay that has it as a layer keeps working.
+        It is not if an intact entry exists, or the path is a link. The path never ceases to exist, and an overlay
+        that has it as a layer keeps working.
         """
         with self._lock_entry(name):
-            if self.is_intact(name):
+            if os.path.islink(path) or self.is_intact(name):
                 return False
             self._clear(name)
             self._summary_file(name).write_text(json.dumps(asdict(trees.summarize(path))), "ascii")
