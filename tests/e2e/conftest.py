@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 from argosy.deploy.lifecycle import cluster_nodes, recording, recording_users
-from argosy.deploy.network import service_rules
+from argosy.deploy.nodes import service_rules
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import FAST_GO_ENV, Cluster, clusters
 from tests.e2e import balanced as balanced_clusters

@@ -30,7 +30,7 @@ def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     """
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.credentials import kubeconfig
-    from argosy.deploy.network import service_rules
+    from argosy.deploy.nodes import service_rules
 
     async def show() -> None:
         api = bring_up.create_client(layout, config)

@@ -14,7 +14,7 @@ from argosy.client import Client, Resource
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.pods.selectors import POD_TYPES, SERVICE_TYPES
 from argosy.deploy.linux import cgroups, children
-from argosy.deploy.network import service_rules
+from argosy.deploy.nodes import service_rules
 from argosy.deploy.spec.cluster import load_config
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import conditions, meta

@@ -18,7 +18,7 @@ from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.crash_safety import node_boots
 from argosy.deploy.linux import time_limits
 from argosy.deploy.network.network import build_topology
-from argosy.deploy.network.service_rules import (
+from argosy.deploy.nodes.service_rules import (
     POLL_S,
     fetch_slice_revision,
     fetch_synced_revision,

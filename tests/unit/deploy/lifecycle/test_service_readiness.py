@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from argosy.deploy.lifecycle.backup.service_readiness import is_returning
-from tests.unit.deploy.network.test_service_rules import pod
+from tests.unit.deploy.nodes.test_service_rules import pod
 
 
 def test_only_pods_that_were_ready_and_can_start_are_awaited() -> None:

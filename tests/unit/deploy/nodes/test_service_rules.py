@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.deploy.network.service_rules import find_stale_services, is_changing
+from argosy.deploy.nodes.service_rules import find_stale_services, is_changing
 from argosy.objects.times import rfc3339
 
 WEB = {"name": "web", "namespace": "default"}
