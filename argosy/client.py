@@ -314,9 +314,9 @@ class Client(BuiltinResources[Resource]):
     ) -> list[JsonObject]:
         """Apply the manifests in files, directories or YAML text with server-side apply, and return the objects.
 
-        A directory includes its subdirectories, except for hidden ones.
-        Namespaces and CRDs come first, and are waited for until they can be used. `namespace` is for objects that
-        name none. `timeout_s` limits each wait, such as for a webhook that the manifests install.
+        A directory includes its subdirectories, except for hidden ones. Namespaces and CRDs come first, and are
+        waited for until they can be used. `namespace` is for objects that name none. `timeout_s` limits each wait,
+        such as for a webhook that the manifests install.
 
         Raises ValueError or OSError before any request if a source is invalid or empty. Raises ApiError, whose
         message names the document and what was already applied, for the first object that is rejected.

@@ -75,6 +75,9 @@ def _list_for_argosy(arguments: Sequence[str], directory: Path) -> Iterator[Inpu
                 yield from _list_for_config(directory / value)
             if flag in FILE_FLAGS:
                 yield Input("path", str(directory / value))
+    else:
+        files = filter(Path.is_file, (directory / word for word in _list_operands(arguments)))
+        yield from (Input("path", str(file)) for file in files)
 
 
 def _list_for_config(file: Path) -> Iterator[Input]:

@@ -16,7 +16,11 @@ from argosy.base.errors import describe_error
 from argosy.testing.templates import commands, inputs
 from argosy.testing.templates.inputs import Input
 
-_EVENTS: Final = frozenset(("open", "os.listdir", "os.scandir", "os.mkdir", "os.system", "subprocess.Popen"))
+_DOUBTS: Final = {
+    "os.system": "it runs a shell, whose inputs are unknown",
+    "http.client.connect": "it reads from a URL, whose contents may have changed",
+}
+_EVENTS: Final = frozenset(("open", "os.listdir", "os.scandir", "os.mkdir", "subprocess.Popen", *_DOUBTS))
 _SYSTEM_DIRS: Final = ("/proc", "/sys", "/dev", well_known.STATE_ROOT, well_known.RUN_ROOT, well_known.LOGS_ROOT)
 _active: list[Recorder] = []
 _thread = threading.local()
@@ -50,8 +54,8 @@ class Recorder:
 
     def note_event(self, event: str, arguments: tuple[Any, ...], caller: str) -> None:
         """Record one of the audit events in `_EVENTS`, which the module `caller` has caused."""
-        if event == "os.system":
-            self._add(Input("doubt", "it runs a shell, whose inputs are unknown"))
+        if event in _DOUBTS:
+            self._add(Input("doubt", _DOUBTS[event]))
         elif event == "subprocess.Popen":
             _, words, directory, _ = arguments
             self.note_command([os.fsdecode(word) for word in words], Path(os.fsdecode(directory or ".")).absolute())

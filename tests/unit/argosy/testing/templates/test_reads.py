@@ -51,6 +51,7 @@ def list_found(recorder: Recorder) -> set[str]:
         ("python -m argosy.cli image load --name base app.yaml shop:dev", "app.yaml shop:dev"),
         ("argosy image load unknown:dev", "unknown:dev doubt"),
         ("argosy up --config cluster.yaml", "cluster.yaml chart"),
+        ("argosy chaos test chart --workload app.yaml", "app.yaml"),
         ("make deploy", "doubt"),
     ],
 )
