@@ -26,6 +26,7 @@ REVIEWED = {
     "argosy/sdk/process.py:_send": "waiting on a queue or an event cannot fail",
     "argosy/simulation/study/worker.py:main": "the thread only waits for its parent to go",
     "argosy/testing/commands.py:__init__": "pytest reports a thread's exception",
+    "argosy/testing/nodeless/guard.py:_wrap_process": "pytest reports a thread's exception",
     "argosy/testing/simulated/simulation.py:__init__": "`run` raises the task's failure",
     "argosy/testing/simulated/simulation.py:close": "`run_step` raises the task's failure",
     "argosy/testing/simulated/simulation.py:run": "it raises the task's failure",
