@@ -84,9 +84,10 @@ class Checks:
         if found is None:
             if reader.is_split or reader.has_unwritable_keys:
                 self.problem = reader.problem
-            else:
-                self._result.doubts.append(f"nothing could be read back {occasion}: {reader.problem}")
-            return False
+                return False
+            # The workload's `read` may be to blame. The test cannot pass now, but a later fault may still show more.
+            self._result.doubts.append(f"nothing could be read back {occasion}: {reader.problem}")
+            return True
         if is_judged:
             self._bed.ask(lambda: self._ledger.keep(found, occasion))
             self._doubt_late_pods(found, reader, f"the read {occasion}")

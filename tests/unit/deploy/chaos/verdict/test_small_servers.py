@@ -14,7 +14,7 @@ from tests.small_servers.expectations import check_verdict
 from tests.small_servers.simulated import run_test
 from tests.soak import choose_seeds
 
-REPAIRED_BY_A_RESTART = ("RepairsOnlyAtStart", "StuckAfterPause", "MismatchedResponses", "ReplaysTwice")
+REPAIRED_BY_A_RESTART = ("RepairsOnlyAtStart", "StuckAfterPause", "ReplaysTwice")
 
 
 @pytest.mark.seeds
@@ -35,7 +35,8 @@ def test_adding_faults_never_turns_a_failure_into_a_pass(name: str, seed: int) -
     run = functools.partial(run_test, server, seed, schedule=2, duration_s=600, recovery_timeout_s=30, rate=10)
     failing = next((each for each in range(1, count + 1) if run(only=[each]).verdict == "failed"), None)
     assert failing or name == "any"
-    for added in [[count + 2], random.sample(range(count + 1, 2 * count + 1), 2)] if failing else ():
+    second_round = range(count + 1, 2 * count + 1)
+    for added in [second_round, random.sample(second_round, 1)] if failing else ():
         result = run(only=[failing, *added])
         assert result.verdict == "failed", str(result)
 
