@@ -50,7 +50,9 @@ def test_postgres_is_serializable_only_at_that_level(own: Cluster, tmp_path: Pat
     assert len(json.loads((tmp_path / "report.elle.json").read_text())) > 200
 
     login = {"workload": "postgres://app@/app", "password_secret": "postgres", "report": report}
-    result = own.chaos.test("sts/postgres", isolation="serializable", kinds="kill", duration_s=20, rate=100, **login)
+    result = own.chaos.test(
+        "sts/postgres", isolation="strict-serializable", kinds="kill", duration_s=20, rate=100, **login
+    )
     assert result.isolation.committed >= 100 and not result.isolation.allowed
 
 
