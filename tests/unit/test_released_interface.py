@@ -29,7 +29,7 @@ def test_everything_that_was_released_is_still_offered(prefix: str, part: Module
 
 
 def test_every_release_since_0_4_0_has_a_snapshot() -> None:
-    releases = re.findall(r"(?m)^## (\d[\d.]+)", (ROOT / "CHANGELOG.md").read_text())
+    releases = re.findall(r"(?m)^###? (\d[\d.]+)", (ROOT / "CHANGELOG.md").read_text())
     assert snapshot.list_releases() == sorted(each for each in releases if Version(each) >= Version("0.4.0"))
 
 
