@@ -53,7 +53,7 @@ class Describer:
             return repr(value)
         if isinstance(value, str | PurePath):
             self._words.update(re.findall(r"\w+", str(value)))
-            return str(value).replace(self._root, "<root>")
+            return repr(str(value).replace(self._root, "<root>"))
         if id(value) in self._seen:
             return list(self._seen).index(id(value))
         self._seen[id(value)] = value  # This also keeps the ID from being reused.

@@ -74,7 +74,7 @@ PARAMETERS = """
 import pytest, threading
 from argosy.testing.templates.identity import identify
 
-@pytest.fixture(params=["a", "b"])
+@pytest.fixture(params=[1, "1"])
 def version(request): pass
 
 @pytest.fixture
