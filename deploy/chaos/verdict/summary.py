@@ -15,7 +15,6 @@ from argosy.deploy.chaos.verdict.transactions import findings
 
 NONE: Final = "-"
 MAX_NUMBERS: Final = 6
-OUTCOMES: Final = ("acknowledged", "rejected", "unknown")
 
 
 def measure_traffic(result: ChaosTestResult) -> ProbeReport:
@@ -84,7 +83,7 @@ def _list_numbers(numbers: Sequence[int]) -> str:
 
 
 def _list_outcomes(counts: Mapping[str, int]) -> str:
-    return ", ".join(f"{counts[outcome]:,} {outcome}" for outcome in OUTCOMES)
+    return ", ".join(f"{counts[outcome]:,} {outcome}" for outcome in ("acknowledged", "rejected", "unknown"))
 
 
 def _format_coverage(result: ChaosTestResult) -> Iterator[str]:
@@ -136,8 +135,8 @@ def build_json(result: ChaosTestResult) -> dict[str, Any]:
     files = ("report", "history_file", "log_file", "elle_file")
     return {
         **{name: getattr(result, name) for name in (*plain, "is_interrupted", "replay", "shrunk", *files)},
-        "writes": {each: result.count_writes()[each] for each in OUTCOMES},
-        "deletions": {each: result.count_deletions()[each] for each in OUTCOMES},
+        "writes": {each: result.count_writes()[each] for each in ("acknowledged", "rejected", "unknown")},
+        "deletions": {each: result.count_deletions()[each] for each in ("acknowledged", "rejected", "unknown")},
         "worst_key": result.worst_key,
         "lost": len(result.lost),
         "lost_without_fault": result.lost_without_fault,
