@@ -503,8 +503,11 @@ Networking:
     The built-in controller adds the condition `argosy.dev/Announced` to a Service's status.
 - area: EndpointSlices
   difference: >-
-    The `generation` of an EndpointSlice can be higher, because the kubelet reports a pod's IP before its containers
-    start.
+    The `generation` of an EndpointSlice can differ, because a Service's first, empty slice is replaced when a pod
+    appears; upstream updates it.
+- area: EndpointSlices
+  difference: >-
+    A Service's last EndpointSlice keeps its `ports` when it loses its last endpoint; upstream removes them.
 - area: IPv6
   difference: >-
     An external etcd must be reachable over IPv4.

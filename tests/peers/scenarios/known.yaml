@@ -2,7 +2,7 @@
 # A pattern is searched for in a line of the report, which reads: SCENARIO STEP: WHAT = ARGOSY | UPSTREAM.
 The description of `kube-root-ca.crt` is worded differently:
 - 'ConfigMap/kube-root-ca\.crt \.metadata\.annotations\.kubernetes\.io/description = "'
-The `generation` of an EndpointSlice can be higher:
+The `generation` of an EndpointSlice can differ:
 - ' EndpointSlice/\S+ \.metadata\.generation = '
 '`FailedScheduling` messages lack two additions':
 - ' Event \S+ Warning FailedScheduling: .*(PersistentVolumeClaims|not found)\. (not found|preemption: .*) = '

@@ -9,11 +9,12 @@ from tests.peers.scenarios.session import Session, correct, has_event, is_gone
 @correct()
 async def pod_is_deleted_during_post_start(s: Session) -> None:
     hook = {"postStart": {"exec": {"command": ["sleep", "60"]}}}
-    await s.create(service("web", "web", clusterIP="None", publishNotReadyAddresses=True))
+    peers = await s.create(service("web", "web", clusterIP="None", publishNotReadyAddresses=True))
     web = await s.create(pod("web", {"lifecycle": hook}, terminationGracePeriodSeconds=2))
     await s.step_while_held("in-hook", has_event("Started"))
     await s.delete(web)
     await s.step_while_held("deleted", has_event("Started"))
+    await s.delete(peers)
     await s.step("gone", until=is_gone("Pod", "web"))
 
 
