@@ -233,6 +233,7 @@ class Cluster(BaseCluster):
         """Leave the cluster running, but stop the spawned programs and remove the temporary kubeconfig."""
         self._end_spawned()
         self._blocking_client.close()
+        self._load_secret_values()  # The report of the teardown is yet to come.
         attached.discard(self)
         self._recording_hold.close()
         shutil.rmtree(self.kubeconfig.parent, ignore_errors=True)

@@ -236,6 +236,10 @@ class ReportRedactor:
     cluster, because pytest loads the plugin in every project.
     """
 
+    def __init__(self) -> None:
+        self._last_warned = ""
+        """The test of the last warning. pytest reports all of a test's warnings after it has ended."""
+
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Redact a report once all other plugins have added to it."""
@@ -249,11 +253,14 @@ class ReportRedactor:
         return report
 
     @pytest.hookimpl(tryfirst=True)
-    def pytest_warning_recorded(self, warning_message: warnings.WarningMessage) -> None:
+    def pytest_warning_recorded(self, warning_message: warnings.WarningMessage, nodeid: str) -> None:
         """Redact a warning before the terminal's summary quotes it."""
         if BaseCluster._has_instances:
             from argosy.recording.text_redaction import redact_text
 
+            for cluster in list(clusters.attached) if nodeid != self._last_warned else ():
+                cluster._load_secret_values()
+            self._last_warned = nodeid
             if (text := redact_text(str(warning_message.message))) != str(warning_message.message):
                 warning_message.message = text
 

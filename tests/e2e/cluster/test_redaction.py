@@ -52,6 +52,14 @@ def read_all(directory: Path) -> str:
     return b"".join(contents).decode(errors="replace")
 
 
+def run_pytest(directory: Path, *flags: str) -> str:
+    line, environment = (
+        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *flags],
+        {**os.environ, "VALUE": CURRENT},
+    )
+    return subprocess.run(line, cwd=directory, env=environment, capture_output=True, text=True, check=False).stdout
+
+
 def test_the_export_of_a_stopped_or_removed_cluster_has_no_value(tmp_path: Path) -> None:
     cluster = Cluster.start(api_only=True, nodes=0)
     try:
@@ -76,20 +84,22 @@ def test_the_export_of_a_stopped_or_removed_cluster_has_no_value(tmp_path: Path)
         assert "(redacted) then (redacted)" in text and FORMER not in text and CURRENT not in text
 
 
+def test_a_warning_of_a_silent_test_has_no_value(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(
+        "import os, warnings\n"
+        "def test_warns(cluster):\n"
+        "    cluster.kubectl('create', 'secret', 'generic', 'db', '--from-literal=k=' + os.environ['VALUE'])\n"
+        "    warnings.warn('warned ' + os.environ['VALUE'])\n"
+        "def test_keeps_the_cluster(cluster): pass\n"
+    )
+    assert "warned (redacted)" in run_pytest(tmp_path, "--argosy-cluster=api")
+
+
 def test_nothing_that_pytest_writes_has_a_value(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(FAILING_TESTS)
-    flags = ["-rA", "--showlocals", "--junitxml=junit.xml", "-o", "junit_logging=all", "-p", "no:cacheprovider"]
-    environment = {**os.environ, "VALUE": CURRENT}
-    done = subprocess.run(
-        [sys.executable, "-m", "pytest", *flags],
-        cwd=tmp_path,
-        env=environment,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert "1 failed, 1 passed, 1 skipped" in done.stdout, done.stdout
+    printed = run_pytest(tmp_path, "-rA", "--showlocals", "--junitxml=junit.xml", "-o", "junit_logging=all")
+    assert "1 failed, 1 passed, 1 skipped" in printed, printed
     for word in ("printed", "logged", "warned", "spawned", "raised", "later", "skipped", "removal"):
-        assert f"{word} (redacted)" in done.stdout
-    assert "token = failure.value" in done.stdout
-    assert CURRENT not in done.stdout + read_all(tmp_path)
+        assert f"{word} (redacted)" in printed
+    assert "token = failure.value" in printed
+    assert CURRENT not in printed + read_all(tmp_path)
