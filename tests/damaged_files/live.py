@@ -18,18 +18,18 @@ from tests.damaged_files.damage import Damage
 from tests.damaged_files.site import Site
 from tests.damaged_files.trials import Trial
 
-_NODE_DISK = re.compile(r"nodes(/node-\*)?(/(var|root)(/.*)?)?")
-"""A running node's programs change their disk all the time, so only a stopped cluster can tell what is lost there."""
+_CHANGING = re.compile(r"nodes(/node-\*)?(/(var|root)(/.*)?)?|registry/.*")
+"""Running nodes and the registry delete files themselves, so only a stopped cluster can tell what is lost there."""
+_ETCD_DATA = re.compile(r"\.wal$|snapshot/snapshot$")
 _COPIES = Path("/var/tmp/copies")
 
 
 def list_trials(site: Site) -> list[Trial]:
     """Return the trials for a running cluster. Those of etcd need a restart each, which is quick without nodes."""
-    found = [trial for trial in trials.list_trials(site.layout, [Area.STATE]) if not _NODE_DISK.fullmatch(trial.kind)]
+    found = [trial for trial in trials.list_trials(site.layout, [Area.STATE]) if not _CHANGING.fullmatch(trial.kind)]
     if site.profile == "api-only":
         return [trial for trial in found if trial.kind.startswith("stores")]
-    is_small = re.compile(r"stores/.*/(wal/\*\.wal|snapshot/snapshot)|stores|(?!stores).*").fullmatch
-    return [trial for trial in found if is_small(trial.kind)]
+    return [trial for trial in found if not trial.kind.startswith("stores/") or _ETCD_DATA.search(trial.kind)]
 
 
 def run_batch(site: Site, batch: Sequence[Trial], report: Callable[[str, Sequence[Trial]], None]) -> None:

@@ -51,7 +51,7 @@ def check_can_save(layout: Layout, config: ClusterConfig) -> None:
             f"its nodes can write to {writable[0]} on the host, which all copies would share; mount it read-only"
         )
     elif missing := cluster_files.find_missing_encryption_files(config):
-        problem = f"{missing[0]}, which has its encryption keys, is missing or empty"
+        problem = f"{missing[0]}, which has its encryption keys, is missing or empty; put it back"
     elif not launch.is_running(layout):
         problem = f"it is not running, so it is unknown which workloads get ready; run `argosy start{which}` first"
     elif journal.list_faults(layout):
