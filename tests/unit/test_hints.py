@@ -20,6 +20,7 @@ MAY_HAVE_ADVICE = re.compile(r"""(?<!from )argosy[ "'\\]|program_name""")
 NAMED = re.compile(r"--name|\{(\w+\.)?(which|cluster_name_flag|_name_flag|its_flag)\b")
 EXEMPT_FILES = {
     "argosy/cli/clusters/clusters.py": "there is none",
+    "argosy/cli/components/image_store.py": "all clusters share the store",
     "argosy/cli/machines/setup.py": "there is none",
     "deploy/spec/restore_marker.py": "its caller adds the name",
     "argosy/sdk/config/search.py": "there is none",

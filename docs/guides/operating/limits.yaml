@@ -105,6 +105,8 @@ images:
       is on another file system, as with --node-disk.
     - With hostUsers set to false, the first container of an image on a node waits until the node has copied its layers.
     - Every node can read the whole store, including the images of your other clusters.
+    - If you mount a directory above the store writable into a node, the store stays read-only there unless a privileged
+      pod unmounts it.
   Registries:
     - Passwords are stored, readable only by root, in /var/lib/argosy/NAME/registries.json and in each node's containerd
       configuration. imagePullSecrets take precedence.
