@@ -73,6 +73,7 @@ def query(cluster: Cluster, sql: str) -> str:
     return cluster.exec("postgres-0", "psql", "-h", "127.0.0.1", "-Atc", sql).strip()
 
 
+@pytest.mark.timeout(1200)
 def test_postgres_is_restored_with_every_committed_row(original: Cluster, tmp_path: Path) -> None:
     original.argosy("image from-packages", *IMAGE, timeout_s=600.0)
     deploy_database(original, "postgres")
