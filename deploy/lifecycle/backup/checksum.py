@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import os
 import tarfile
+from collections.abc import Iterable
 from typing import IO, Final
 
 from argosy.deploy.lifecycle.backup.errors import BackupError
@@ -34,6 +35,22 @@ class ArchiveOutput:
         """Append `data` to the file."""
         self._file.write(data)
         self.size_bytes += len(data)
+
+    def overwrite(self, offsets: range, chunks: Iterable[bytes]) -> bool:
+        """Replace earlier bytes, writing only the chunks that differ, and return whether they fit exactly."""
+        start = offsets.start
+        try:
+            for data in chunks:
+                if start + len(data) > offsets.stop:
+                    return False
+                self._file.seek(start)
+                if self._file.read(len(data)) != data:
+                    self._file.seek(start)
+                    self._file.write(data)
+                start += len(data)
+        finally:
+            self._file.seek(self.size_bytes)
+        return start == offsets.stop
 
     def pad_block(self) -> None:
         """Fill the current tar block with zeros."""

@@ -2,6 +2,7 @@
 
 `precopy` adds the files that have not changed lately while the writers run. `update` then runs while they are paused,
 adds the rest, and discards what has since changed, moved or vanished. The archive ends up with each file once.
+A large file is copied ahead even while it changes. If it keeps its size, only the changed parts are written again.
 
 Changes are found by their ctime, as for the volume snapshots of `argosy.node_agent.volumes.local.tree_copy`.
 """
@@ -9,6 +10,7 @@ Changes are found by their ctime, as for the volume snapshots of `argosy.node_ag
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -19,6 +21,7 @@ from argosy.host import RealClock
 
 ENTRY_COST_BYTES: Final = 64 << 10
 """Adding a small file takes about as long as copying this much data."""
+LARGE_FILE_BYTES: Final = 8 << 20
 MAX_COPY_ATTEMPTS: Final = 3
 
 
@@ -34,8 +37,9 @@ class _Saved(NamedTuple):
     """An entry that is in the archive."""
 
     offsets: range
-    version: _Version | None
-    """This is None if a later change might leave the version as it is, so that the entry cannot be reused."""
+    version: _Version
+    is_settled: bool
+    """Whether any later change gives it another version. Otherwise it must be read again."""
 
 
 class LiveTree:
@@ -48,7 +52,7 @@ class LiveTree:
         """Any further change to a file whose ctime is before this gives it another ctime."""
 
     def precopy(self) -> int:
-        """Add the entries that have not changed lately, and return the size of the others in bytes."""
+        """Add the entries that are large or have not changed lately. Return the bytes that must be read again."""
         # A write through mmap changes the ctime only if the page was clean. A file that is older than the start of
         # the sync has only clean pages after it.
         settled_before_ns = int(RealClock().now() * 1e9) - open_files.MIN_FILE_AGE_NS
@@ -72,33 +76,36 @@ class LiveTree:
     def _save(self, *, is_complete: bool) -> int:
         earlier, self._saved, left_bytes = self._saved, {}, 0
         for entry in self._walk():
-            # A hard link must follow its file in the archive, so it is written again each time.
-            is_settled = entry.status.st_ctime_ns < self._settled_before_ns and entry.first_name == entry.name
-            version = _read_version(entry.status) if is_settled else None
-            if version and (saved := earlier.get(entry.name)) and saved.version == version:
-                self._saved[entry.name] = earlier.pop(entry.name)
-            elif version:
-                self._saved[entry.name] = _Saved(self._writer.add_entry(entry), version)
-            elif is_complete:
-                self._saved[entry.name] = _Saved(self._add_recent(entry), None)
-            else:
-                left_bytes += entry.status.st_blocks * 512 + ENTRY_COST_BYTES
-        for saved in earlier.values():
-            self._writer.discard(saved.offsets)
+            saved, version = earlier.pop(entry.name, None), _read_version(entry.status)
+            # A hard link must follow its file in the archive, so it is added again each time.
+            is_link = entry.first_name != entry.name
+            is_settled = version.changed_ns < self._settled_before_ns and not is_link
+            if is_settled and saved and saved.is_settled and saved.version == version:
+                self._saved[entry.name] = saved
+                continue
+            is_large = stat.S_ISREG(entry.status.st_mode) and version.size_bytes >= LARGE_FILE_BYTES and not is_link
+            if saved and not (is_large and saved.version.size_bytes == version.size_bytes):
+                self._writer.discard(saved.offsets)
+                saved, is_large = None, False  # A file that grows would be copied ahead in vain again.
+            if is_complete or is_settled or is_large:
+                offsets = self._writer.replace_entry(entry, saved.offsets) if saved else self._writer.add_entry(entry)
+                offsets = self._repeat_if_changed(entry, offsets) if is_complete else offsets
+                self._saved[entry.name] = _Saved(offsets, version, is_settled)
+            left_bytes += 0 if is_settled else entry.status.st_blocks * 512 + ENTRY_COST_BYTES
+        for gone in earlier.values():
+            self._writer.discard(gone.offsets)
         return left_bytes
 
-    def _add_recent(self, entry: TreeEntry) -> range:
-        """Add an entry, and repeat that if it changes meanwhile.
+    def _repeat_if_changed(self, entry: TreeEntry, offsets: range) -> range:
+        """Write an entry again if it has changed while it was written, and return its offsets.
 
         The kernel still completes the writes of a paused pod, such as those to the file behind a loop device.
         """
-        offsets = self._writer.add_entry(entry)
         for _ in range(MAX_COPY_ATTEMPTS - 1):
             if _read_version(status := os.fstat(entry.handle)) == _read_version(entry.status):
                 break
-            self._writer.discard(offsets)
             entry = entry._replace(status=status)
-            offsets = self._writer.add_entry(entry)
+            offsets = self._writer.replace_entry(entry, offsets)
         return offsets
 
 

@@ -6,7 +6,7 @@ import contextlib
 import os
 import stat
 import tarfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import IO, Final, NamedTuple
 
 from argosy.deploy.lifecycle.backup import checksum, tar_members
@@ -87,7 +87,7 @@ class BackupWriter:
         """Add one of the cluster's own files, or the file that a symlink there leads to."""
         with open_files.open_descriptor(path, os.O_PATH) as handle:
             status = os.fstat(handle)
-            self._add_content(tar_members.build_tar_info(name, status, {}), handle, status.st_size)
+            self._append(_encode_file(tar_members.build_tar_info(name, status, {}), handle, status.st_size))
 
     def add_tree(self, name: str, folder: str, is_skipped: Callable[[str], bool] = lambda _: False) -> None:
         """Add the directory `folder`, and what `walk_tree` finds below it, under the path `name`."""
@@ -96,17 +96,14 @@ class BackupWriter:
 
     def add_entry(self, entry: TreeEntry) -> range:
         """Add one entry of a tree, and return the offsets of its bytes in the archive."""
-        start, handle = self._output.size_bytes, entry.handle
-        member = tar_members.build_tar_info(entry.name, entry.status, open_files.extended_attributes(handle))
-        if entry.first_name != entry.name:
-            member.type, member.linkname = tarfile.LNKTYPE, entry.first_name
-        elif member.issym():
-            member.linkname = os.readlink("", dir_fd=handle)
-        if member.isreg():
-            self._add_content(member, handle, entry.status.st_size)
-        else:
-            self._output.write(tar_members.encode_header(member))
-        return range(start, self._output.size_bytes)
+        return self._append(_encode_entry(entry))
+
+    def replace_entry(self, entry: TreeEntry, offsets: range) -> range:
+        """Put an entry in the place of its earlier version if it fits, or else add it. Return its offsets."""
+        if self._output.overwrite(offsets, _encode_entry(entry)):
+            return offsets
+        self.discard(offsets)
+        return self.add_entry(entry)
 
     def discard(self, offsets: range) -> None:
         """Remove the entry for which `add_entry` has returned these offsets."""
@@ -116,23 +113,40 @@ class BackupWriter:
         """End the archive with its checksum."""
         self._output.finish()
 
-    def _add_content(self, member: tarfile.TarInfo, handle: int, size_bytes: int) -> None:
-        """Write the tar header and exactly `size_bytes` of content for the regular file that is open as `handle`.
+    def _append(self, chunks: Iterable[bytes]) -> range:
+        start = self._output.size_bytes
+        for data in chunks:
+            self._output.write(data)
+        return range(start, self._output.size_bytes)
 
-        A pod may be changing the file meanwhile. If it has grown, the rest is cut off. If it has shrunk, it is padded
-        with zeros.
-        """
-        member.size = size_bytes
-        with open_files.open_descriptor(open_files.proc_fd_path(handle), os.O_RDONLY) as source:
-            ranges = list(open_files.data_ranges(source, size_bytes))
-            is_sparse = sum(end - start for start, end in ranges) < size_bytes
-            self._output.write(
-                tar_members.encode_sparse_header(member, ranges) if is_sparse else tar_members.encode_header(member)
-            )
-            for start, end in ranges:
-                while start < end:
-                    wanted_bytes = min(CHUNK_BYTES, end - start)
-                    data = os.pread(source, wanted_bytes, start) or bytes(wanted_bytes)
-                    self._output.write(data)
-                    start += len(data)
-        self._output.pad_block()
+
+def _encode_entry(entry: TreeEntry) -> Iterable[bytes]:
+    member = tar_members.build_tar_info(entry.name, entry.status, open_files.extended_attributes(entry.handle))
+    if entry.first_name != entry.name:
+        member.type, member.linkname = tarfile.LNKTYPE, entry.first_name
+    elif member.issym():
+        member.linkname = os.readlink("", dir_fd=entry.handle)
+    if member.isreg():
+        return _encode_file(member, entry.handle, entry.status.st_size)
+    return [tar_members.encode_header(member)]
+
+
+def _encode_file(member: tarfile.TarInfo, handle: int, size_bytes: int) -> Iterator[bytes]:
+    """Yield the tar header and exactly `size_bytes` of content for the regular file that is open as `handle`.
+
+    A pod may be changing the file meanwhile. If it has grown, the rest is cut off. If it has shrunk, it is padded
+    with zeros.
+    """
+    member.size = size_bytes
+    with open_files.open_descriptor(open_files.proc_fd_path(handle), os.O_RDONLY) as source:
+        ranges = list(open_files.data_ranges(source, size_bytes))
+        data_bytes = sum(end - start for start, end in ranges)
+        is_sparse = data_bytes < size_bytes
+        yield tar_members.encode_sparse_header(member, ranges) if is_sparse else tar_members.encode_header(member)
+        for start, end in ranges:
+            while start < end:
+                wanted_bytes = min(CHUNK_BYTES, end - start)
+                data = os.pread(source, wanted_bytes, start) or bytes(wanted_bytes)
+                yield data
+                start += len(data)
+    yield bytes(-data_bytes % tarfile.BLOCKSIZE)

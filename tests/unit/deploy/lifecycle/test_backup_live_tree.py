@@ -62,7 +62,7 @@ def assert_saved_after(tree: Path, change: Callable[[], object]) -> None:
     path = tree.with_name("backup")
     with archive.create(str(path), ABOUT) as writer:
         live = LiveTree(writer, "copy", str(tree), lambda _: False)
-        assert live.precopy() < 1 << 20
+        live.precopy()
         writer.add_bytes("between", b"kept")
         change()
         live.update()
@@ -94,6 +94,8 @@ CHANGES: dict[str, Callable[[Path], object]] = {
     "nothing": lambda top: None,
     "overwrite": overwrite_keeping_times,
     "grow": lambda top: (top / "b/file").write_text("longer" * 5000),
+    "lengthen the header": lambda top: os.setxattr(top / "a/file", "user.note", b"x" * 2000),
+    "make a hole": lambda top: [os.truncate(top / "a/file", size) for size in (0, 5000)],
     "chmod": lambda top: (top / "a/file").chmod(0o400),
     "create": lambda top: (top / "a/new").write_text("new"),
     "delete": lambda top: shutil.rmtree(top / "b"),
@@ -104,8 +106,12 @@ CHANGES: dict[str, Callable[[Path], object]] = {
 }
 
 
+@pytest.mark.parametrize("large_bytes", [1000, 1 << 30])
 @pytest.mark.parametrize("change", CHANGES)
-def test_a_change_between_the_passes_is_saved(tree: Path, change: str) -> None:
+def test_a_change_between_the_passes_is_saved(
+    tree: Path, monkeypatch: pytest.MonkeyPatch, change: str, large_bytes: int
+) -> None:
+    monkeypatch.setattr(live_tree, "LARGE_FILE_BYTES", large_bytes)
     assert_saved_after(tree, lambda: CHANGES[change](tree))
 
 
@@ -117,8 +123,9 @@ def test_a_write_to_a_mapped_page_that_was_already_dirty_is_saved(tree: Path) ->
 
 def test_a_recent_file_is_copied_again_even_if_its_times_stay(tree: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(open_files, "MIN_FILE_AGE_NS", 3600 * 10**9)
-    monkeypatch.setattr(live_tree, "_read_version", lambda status: (status.st_ino,))
-    (tree / "z-still").unlink()
+    monkeypatch.setattr(live_tree, "LARGE_FILE_BYTES", 1000)
+    recent_ns = (tree / "a/file").stat().st_ctime_ns
+    monkeypatch.setattr(live_tree, "_read_version", lambda status: live_tree._Version(1, recent_ns, status.st_size))
     assert_saved_after(tree, lambda: overwrite_keeping_times(tree))
 
 
