@@ -1,5 +1,6 @@
 """How pods and Jobs end or are kept from starting, and the smaller controllers."""
 
+from tests.peers.scenarios.catalog.pod_stages import has_status
 from tests.peers.scenarios.objects import (
     build,
     config_map,
@@ -74,7 +75,8 @@ async def readiness_gate_is_never_set(s: Session) -> None:
 async def post_start_hook_fails(s: Session) -> None:
     hook = {"postStart": {"exec": {"command": ["sh", "-c", "sleep 3; exit 1"]}}}
     await s.create(pod("web", {"lifecycle": hook}, restartPolicy="Never"))
-    await s.step("killed", cause="its postStart hook failed")
+    has_failed = has_status(lambda obj: obj["status"].get("phase") == "Failed")
+    await s.step("killed", cause="its postStart hook failed", until=has_failed)
 
 
 @mistake()
