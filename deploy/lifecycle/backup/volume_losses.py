@@ -109,8 +109,11 @@ def add_rules(layout: Layout, node: str, rules: Sequence[Rule]) -> None:
     if os.path.realpath(directory) != os.path.realpath(f"{layout.node_dir(node)}/var") + "/lib/kubelet":
         raise ValueError(f"{directory} is a symbolic link, which a node's own directory must not be")
     os.makedirs(directory, exist_ok=True)
-    data = lost_volumes.encode_rules([*lost_volumes.read_rules(directory), *rules])
-    atomic_file.write(f"{directory}/{lost_volumes.RULES_FILE}", data, 0o600)
+    try:
+        earlier = lost_volumes.read_rules(directory)
+    except ValueError:  # Nobody can repair the file in a backup, and it may have said that anything is lost.
+        earlier = [Rule("/", RealClock().now(), Fate.LOST)]
+    atomic_file.write(f"{directory}/{lost_volumes.RULES_FILE}", lost_volumes.encode_rules([*earlier, *rules]), 0o600)
 
 
 def may_hold_volumes(layout: Layout, path: str) -> bool:

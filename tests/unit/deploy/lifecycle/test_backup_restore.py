@@ -13,16 +13,17 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.lifecycle import launch
-from argosy.deploy.lifecycle.backup import archive, restore
+from argosy.deploy.lifecycle.backup import archive, restore, unsaved_volumes
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata
 from argosy.deploy.lifecycle.cleanup import CleanupError
 from argosy.deploy.network.machine_network import HostAddressError
 from argosy.deploy.spec import cluster, restore_marker
-from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
+from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.etcd.snapshot_file.contents import BadSnapshotFile
 from argosy.host import real_host
+from argosy.scheduling import lost_volumes
 from tests.ports import free_ports
 from tests.unit.etcd import snapshot_files
 
@@ -57,6 +58,16 @@ def test_a_backup_becomes_a_stopped_cluster_with_the_new_name(site: Layout, tmp_
     assert sorted(os.listdir(site.state_dir)) == ["cluster.json", "created.json", "pki", "restoring.json", "stores"]
     (snapshot,) = Path(site.state_dir).glob("stores/*/snapshot/snapshot")
     assert b"precious" in snapshot.read_bytes()
+
+
+def test_a_restore_keeps_a_nodes_rules_and_assumes_the_worst_of_damaged_ones(site: Layout) -> None:
+    config = ClusterConfig(site.name).with_node(NodeConfig("a", 1))
+    kubelet_dir = f"{site.node_dir('a')}/var/lib/kubelet"
+    for damage in (b"", b"[", b""):
+        if damage:
+            Path(kubelet_dir, lost_volumes.RULES_FILE).write_bytes(damage)
+        unsaved_volumes.leave_rules(site, config)
+        assert lost_volumes.read_rules(kubelet_dir)[0][::2] == ("/", lost_volumes.Fate.LOST)
 
 
 def test_an_existing_cluster_is_never_overwritten(site: Layout, tmp_path: Path) -> None:
