@@ -16,7 +16,6 @@ from argosy.deploy.lifecycle import bring_up, launch
 from argosy.deploy.lifecycle.backup import volume_losses
 from argosy.deploy.lifecycle.backup.volume_losses import NodeVolume
 from argosy.deploy.nodes import disks
-from argosy.deploy.nodes.node import KUBELET_ROOT_DIR
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
@@ -39,8 +38,9 @@ def leave_rules(layout: Layout, config: ClusterConfig) -> None:
     """Record on each node which of its paths the backup lacked, once its files are extracted. Raises OSError."""
     now_s = RealClock().now()
     for node in config.nodes:
-        # Even a backup with disks lacks one that was lost before, which `--member` allows.
-        has_disk = os.path.isdir(layout.node_dir(node.name) + KUBELET_ROOT_DIR)
+        # Each boot creates this directory. A backup with disks lacks it if it is of a release that saved only
+        # local-path volumes, or if `--member` has saved a cluster that had lost the disk.
+        has_disk = os.path.isdir(f"{disks.node_data_dir(layout, node.name)}/.root")
         rules = [Rule(path, now_s, Fate.LOST) for path in (IN_MEMORY_DIRS if has_disk else ("/",))]
         for mount in sorted(node.mounts, key=lambda mount: len(os.path.normpath(mount.target))):
             # The node's boot creates a source that this machine lacks.
