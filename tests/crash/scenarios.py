@@ -15,6 +15,7 @@ from typing import Any
 import yaml
 
 from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
+from argosy.deploy.images import oci
 from argosy.deploy.images.pull_cache import blobs
 from argosy.deploy.images.store import entries
 from argosy.deploy.lifecycle import launch
@@ -101,6 +102,12 @@ def kubectl(site: Site, *words: str) -> str:
 def exec_works(site: Site) -> None:
     """Assert that the pod of the small cluster runs, without waiting for it."""
     assert kubectl(site, "exec", "sleeper", "--", "echo", "up") == "up\n"
+
+
+def load_used_image(site: Site) -> None:
+    image = oci.Image(["crash.test/used:1"], [oci.Layer(files={"used": (b"", 0o644)}).to_tar()], {})
+    Path(site.values["in"], "used.tar").write_bytes(oci.build_archive([image]))
+    site.run("image load {in}/used.tar")
 
 
 def unused_files(_: Site) -> int:
@@ -345,7 +352,8 @@ ALL = [
     Scenario(
         "image store prune",
         UNUSED_IMAGE,
-        prepare=UNUSED_IMAGE,
+        prepare=[load_used_image, *UNUSED_IMAGE],
+        restore=["image remove crash.test/used:1"],
         observe=unused_files,
         verify=images_are_whole,
         reports=False,

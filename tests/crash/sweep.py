@@ -94,8 +94,9 @@ def _interrupt(
     """Kill the command once and finish it, `by_start` or by itself. Return whether it came to that point."""
     before, after = states
     killed = site.launch(scenario.line, kill_at=point.id, sent=sent)
-    scenario.settle(site)
+    # This comes first, because a command that `settle` runs replaces the trace.
     is_reached = any(step.id == point.id for step in steps.read(site.trace))
+    scenario.settle(site)
     is_typed = not scenario.line.startswith("-m ")
     assert not (is_typed and "Traceback" in killed.stdout), killed.stdout
     assert is_reached or killed.returncode == 0, killed.stdout
