@@ -1,8 +1,10 @@
 """Test that the comparison with kube-apiserver reports differences, and excuses only those that the manual lists."""
 
+import re
+
 import pytest
 
-from tests.differences import DATA_FILE, PAGE, load_entries, read_documented
+from tests.differences import FURTHER_PAGE, PAGE, read_documented
 from tests.peers.answers import Response
 from tests.peers.writes.differences import compare
 from tests.peers.writes.known import KNOWN, find_consequence, find_known
@@ -40,11 +42,11 @@ def test_the_manual_lists_every_known_difference():
 
 
 def test_the_data_file_has_the_differences_that_the_page_leaves_out() -> None:
-    entries, page = load_entries(), PAGE.read_text(encoding="utf-8")
-    assert f"]({DATA_FILE.name})" in page
-    assert len(entries) > 100
-    assert [entry for entry in entries if set(entry) != {"area", "difference"} or not all(entry.values())] == []
-    assert [entry for entry in entries if f"| {entry['difference']} |" in page] == []
+    page = PAGE.read_text(encoding="utf-8")
+    further = re.findall(r"(?m)^\| (?!Area \|).+? (\| .+ \|)$", FURTHER_PAGE.read_text(encoding="utf-8"))
+    assert f"]({FURTHER_PAGE.name})" in page
+    assert len(further) > 100
+    assert [difference for difference in further if difference in page] == []
 
 
 def test_only_the_pods_own_empty_resources_explain_its_qos_class() -> None:

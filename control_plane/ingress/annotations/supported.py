@@ -1,4 +1,4 @@
-"""The support level of every ingress-nginx annotation. docs/kubernetes/ingress-annotations.yaml lists the same.
+"""The support level of every ingress-nginx annotation. docs/reference/ingress-annotations.md lists the same.
 
 An unsupported annotation that would block requests or change their destination is refused, because ignoring it would
 leave the route open or send traffic elsewhere. Rate limits are only ignored, since they do not decide who has access.

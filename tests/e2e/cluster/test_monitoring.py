@@ -1,7 +1,7 @@
 """Test that every target accepts a scrape as kube-prometheus-stack makes it, and exports the metrics that the rules
 and dashboards of kubernetes-mixin use.
 
-Metrics that they use but that docs/guides/operating/metrics.yaml calls missing are not listed here.
+Metrics that they use but that docs/reference/metrics.md calls missing are not listed here.
 """
 
 from __future__ import annotations

@@ -32,7 +32,7 @@ class Consequence(StrEnum):
 @dataclass(frozen=True)
 class KnownDifference:
     documented: str
-    """The words that describe the difference in docs/reference/differences.md or differences.yaml."""
+    """The words that describe the difference in docs/reference/*differences.md."""
     consequence: Consequence
     patterns: list[str]
     upstream_bug: str = ""

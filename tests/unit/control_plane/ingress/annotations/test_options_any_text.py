@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
-import yaml
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
@@ -66,8 +66,8 @@ def test_arbitrary_annotation_values_never_break_the_nginx_config(
 
 
 def test_every_annotation_is_documented_with_its_support_state() -> None:
-    entries = yaml.safe_load((ROOT / "docs/kubernetes/ingress-annotations.yaml").read_text())
-    listed = {name: entry["support"] for entry in entries for name in entry["annotations"]}
+    rows = re.findall(r"(?m)^\| (`.*?) \| (.*?) \|", (ROOT / "docs/reference/ingress-annotations.md").read_text())
+    listed = {name: support for names, support in rows for name in re.findall(r"[\w-]+", names)}
     assert listed == {name: state.value for name, state in SUPPORT_BY_ANNOTATION.items()}
 
 
