@@ -189,7 +189,8 @@ SCENARIOS = [
             "until kubectl get events --field-selector reason=Started | grep -q web; do sleep 1; done",
             DELETE_POD,
         ],
-        "pod/web", "the postStart hook of container app", "remove only the Pod object", needs_containers=True,
+        "pod/web", "the postStart hook of container app", "remove only the Pod object",
+        is_deleted=True, needs_containers=True,
     ),
     Scenario(
         "hook-waits-for-later-container", "suspects.find_awaited",
