@@ -62,8 +62,8 @@ def sweep(site: Site, scenario: Scenario, max_points: int) -> str:
     perform(site, scenario.prepare)
     before = scenario.to_checkpoint(site)
     site.run(scenario.line)
+    traced = steps.read(site.trace)  # This comes first, because a command that `settle` runs replaces the trace.
     scenario.settle(site)
-    traced = steps.read(site.trace)
     scenario.verify(site)
     after = scenario.to_checkpoint(site)
     perform(site, scenario.undo)
