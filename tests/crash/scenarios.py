@@ -254,7 +254,7 @@ def templating(line: str, undo: Sequence[str] = (), **named: Any) -> Scenario:
 
 
 def remove_export(site: Site) -> None:
-    Path(site.values["in"], "export").unlink()
+    Path(site.values["in"], "export").unlink(missing_ok=True)
 
 
 def fill_pull_cache(site: Site) -> None:

@@ -31,12 +31,14 @@ def check_can_start_again(layout: Layout, config: ClusterConfig, *, replaced: Co
 
     `replaced` has the lost files, or their directories, that the caller replaces while the cluster is stopped.
     """
+    saved = launch.require_config(layout)
+    losses.record_files(layout, saved)  # The stop does this too, and the next start judges by those records.
     try:
         found = losses.find_losses(layout, config)
         if lost := [loss for loss in found if not any(map(Path(loss.path).is_relative_to, replaced))]:
             raise LostFilesError(layout, lost)
         # The members' files belong to the saved configuration, which `config` may be about to change.
-        _check_members(layout, launch.require_config(layout))
+        _check_members(layout, saved)
         address_change.check_has_addresses(config)
         if config.nodes:
             preflight.check_can_run_nodes(uplink=config.uplink and config.is_on_lan)

@@ -66,7 +66,6 @@ def prepare_site(directory: Path, name: str = "", namespace: str = "") -> Iterat
         yield site
     finally:
         site.run("down --force")
-        site.launch(scenarios.REMOVE_TEMPLATE)  # There is one only if a scenario has failed.
         if not name:
             shutil.rmtree(site.layout.log_dir, ignore_errors=True)
 
@@ -174,4 +173,6 @@ def test_a_killed_command_had_no_effect_or_can_be_finished(
         print(sweep(site, scenario, max_points))
     except Exception:
         site.run("down --force")  # The next scenario must not inherit a broken cluster.
+        site.launch(scenarios.REMOVE_TEMPLATE)
+        scenarios.remove_export(site)
         raise
