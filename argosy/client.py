@@ -241,15 +241,6 @@ class Client(BuiltinResources[Resource]):
         return self._cluster.transport if self._cluster is not None and self._cluster in self._channels else "grpc"
 
     @property
-    def implied_namespace(self) -> str:
-        """An alias of `namespace`."""
-        return self.namespace
-
-    @implied_namespace.setter
-    def implied_namespace(self, namespace: str) -> None:
-        self.namespace = namespace
-
-    @property
     def is_reachable(self) -> bool:
         """False from the moment a request finds no server until another one gets a response."""
         return self._server_reachable.is_set()

@@ -99,11 +99,6 @@ class SyncClient(Blocking, BuiltinResources[SyncResource]):
         return self._wrapped.namespace
 
     @property
-    def implied_namespace(self) -> str:
-        """An alias of `namespace`."""
-        return self.namespace
-
-    @property
     def server(self) -> str:
         """The API server's URL or gRPC addresses."""
         return self._wrapped.server

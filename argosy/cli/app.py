@@ -45,7 +45,7 @@ COMMANDS: Final = {
     "export": "diagnosis",
     "record": "recordings",
     "recording": "recordings",
-    "ui": "recordings",
+    "dashboard": "recordings",
     "backup": "clusters",
     "restore": "clusters",
     "template": "clusters",

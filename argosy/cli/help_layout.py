@@ -11,12 +11,12 @@ from typing import Any, ClassVar, Final
 
 from typer.core import TyperCommand, TyperGroup
 
-ALIASES: Final = {"dashboard": ("ui",), "etcd": ("store",), "kubeconfig": ("export", "kubeconfig")}
-"""Names that people know from other tools, and the commands that they stand for."""
+ALIASES: Final = {"ui": ("dashboard",), "etcd": ("store",), "kubeconfig": ("export", "kubeconfig")}
+"""Short names, those that people know from other tools, and the commands that they stand for."""
 COMMAND_HEADINGS: Final = {
     "Clusters": "up stop start down upgrade clusters backup restore template",
     "Cluster components": "node addons store image",
-    "Troubleshooting": "status why logs ui export",
+    "Troubleshooting": "status why logs dashboard export",
     "Testing": "chaos explore simulate record recording envtest-assets kind-shim",
     "Operators": "operator",
     "Multi-machine clusters and host access": "server join token service container",

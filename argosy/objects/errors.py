@@ -235,11 +235,6 @@ class ApiError(UserError):
         return any(cause.get("field") == "metadata.uid" for cause in self._causes)
 
     @property
-    def is_of_another(self) -> bool:
-        """The former name of `is_uid_mismatch`."""
-        return self.is_uid_mismatch
-
-    @property
     def _causes(self) -> Sequence[JsonObject]:
         return (self.status.get("details") or {}).get("causes") or ()
 

@@ -144,7 +144,7 @@ class OperatorInformers(InformerFactory):
         """Return a shared informer that caches only metadata. Call this before the informers start."""
         key = (*name[:3], namespace, labels, name.fields, "metadata")
         if key not in self._informers:
-            source = self._client.resource(*name[:3]).outlines()
+            source = self._client.resource(*name[:3]).metadata_only()
             self._informers[key] = self._create(source, name.group, namespace, labels, name.fields)
         return self._informers[key]
 

@@ -90,10 +90,6 @@ class Resource:
         handle._annotated_metadata_only = annotations
         return handle
 
-    def outlines(self) -> Resource:
-        """Return `metadata_only()`. This is its former name."""
-        return self.metadata_only()
-
     def lean(self) -> Resource:
         """Return a handle whose lists and watches omit managedFields, which are often half of an object.
 

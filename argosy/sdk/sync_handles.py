@@ -174,10 +174,6 @@ class SyncResource(Blocking):
         """Return a handle whose lists and watches contain only apiVersion, kind and metadata."""
         return SyncResource(self._loop, self._wrapped.metadata_only(annotations=annotations))
 
-    def outlines(self) -> SyncResource:
-        """Return `metadata_only()`. This is its former name."""
-        return self.metadata_only()
-
 
 class SyncPods(SyncResource):
     """The type of `SyncClient.pods`, with the methods of `Pods`."""

@@ -18,8 +18,8 @@ from argosy.base import lazy_names as _lazy_names
 TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
     from argosy.testing.clusters import Cluster, Process
-    from argosy.testing.commands import BRIEF, FAST_GO_ENV, Spawned, run
-    from argosy.testing.failures import CommandFailed, NoContainers, NotSo, SimulationFailed, WaitTimeout
+    from argosy.testing.commands import FAST_GO_ENV, Spawned, run
+    from argosy.testing.failures import CommandFailed, NoContainers, SimulationFailed, WaitTimeout
     from argosy.testing.fixtures import (
         _argosy_checks,
         _containers,
@@ -47,12 +47,10 @@ elif "pytest" in _sys.modules:
         from argosy.testing.options import pytest_load_initial_conftests
 
 __all__ = [
-    "BRIEF",
     "FAST_GO_ENV",
     "Cluster",
     "CommandFailed",
     "NoContainers",
-    "NotSo",
     "Process",
     "RunningOperator",
     "SimulatedCluster",
@@ -79,13 +77,11 @@ _lazy_names.install_lazy_attributes(
     {
         "Cluster": "argosy.testing.clusters",
         "Process": "argosy.testing.clusters",
-        "BRIEF": "argosy.testing.commands",
         "FAST_GO_ENV": "argosy.testing.commands",
         "Spawned": "argosy.testing.commands",
         "run": "argosy.testing.commands",
         "CommandFailed": "argosy.testing.failures",
         "NoContainers": "argosy.testing.failures",
-        "NotSo": "argosy.testing.failures",
         "WaitTimeout": "argosy.testing.failures",
         "SimulationFailed": "argosy.testing.failures",
         "_argosy_checks": "argosy.testing.fixtures",

@@ -23,8 +23,6 @@ from argosy.testing.failures import CommandFailed, should_hide_traceback
 COMMAND_TIMEOUT_S: Final = 120.0
 FAST_GO_ENV: Final = {"GOGC": "400"}
 """Environment variables that speed up short-lived Go programs such as kubectl by reducing garbage collection."""
-BRIEF: Final = FAST_GO_ENV
-"""The former name of `FAST_GO_ENV`."""
 STOP_GRACE_PERIOD_S: Final = 10.0
 SUMMARY_TAIL_LINES: Final = 15
 SUMMARY_TAIL_BYTES: Final = 8 << 10

@@ -19,10 +19,6 @@ class WaitTimeout(AssertionError):
     """A wait timed out. The message includes the last state seen and a diagnosis."""
 
 
-NotSo = WaitTimeout
-"""The former name of `WaitTimeout`."""
-
-
 class SimulationFailed(Exception):
     """An operator in a simulated cluster raised an exception, which is the cause, or tried to do real I/O.
 

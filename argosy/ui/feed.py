@@ -65,7 +65,7 @@ class TimelineFeed:
 
     def follow_recording(self, read: Callable[[], list[RecordingLine]], clock: Clock, stop: threading.Event) -> None:
         """Poll `read` for new lines until `stop` is set or the recording ends, then report why to browsers."""
-        stop_reason = "argosy ui has stopped following the cluster. See its terminal for the reason."
+        stop_reason = "argosy dashboard has stopped following the cluster. See its terminal for the reason."
         try:
             self._follow(read, clock, stop)
             stop_reason = "The cluster or its recording was stopped. You can still browse what happened before that."

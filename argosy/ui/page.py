@@ -1,4 +1,4 @@
-"""Builds the web UI as one HTML file: `recording.html` with a recording inside, or empty for `argosy ui`.
+"""Builds the web UI as one HTML file: `recording.html` with a recording inside, or empty for `argosy dashboard`.
 
 Its Content Security Policy allows only its own script and style, by their hashes. So a recording's page cannot
 contact any server, and no text in a recording can run as code.

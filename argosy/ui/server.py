@@ -1,4 +1,4 @@
-"""The loopback server of `argosy ui`, which serves the page, its story and a live cluster's actions.
+"""The loopback server of `argosy dashboard`, which serves the page, its story and a live cluster's actions.
 
 The token grants cluster administrator rights, and any other site in the same browser can send requests here. So
 everything but the empty page needs the token in a header, which other sites cannot add. Requests that name another
@@ -57,7 +57,7 @@ class RequestRejected(Exception):
 
 
 class UiServer(ThreadingHTTPServer):
-    """The HTTP server of `argosy ui`. Without `actions`, the UI cannot change the cluster.
+    """The HTTP server of `argosy dashboard`. Without `actions`, the UI cannot change the cluster.
 
     Creating it binds the port or raises OSError. Call `serve_forever` to serve.
     """
@@ -143,7 +143,7 @@ class _Handler(BaseHTTPRequestHandler):
         given = self.headers.get("Authorization", "")
         if not hmac.compare_digest(given.encode(), f"Bearer {self.server.token}".encode()):
             raise RequestRejected(
-                HTTPStatus.UNAUTHORIZED, "Open the full URL that `argosy ui` printed, including its token."
+                HTTPStatus.UNAUTHORIZED, "Open the full URL that `argosy dashboard` printed, including its token."
             )
 
     def _handle_action(self, *, should_run: bool) -> dict[str, Any]:

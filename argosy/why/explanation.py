@@ -5,7 +5,7 @@ Logs and messages are untrusted, so all text is sanitized for terminals when a r
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from enum import StrEnum, auto
 from typing import Final
 
@@ -139,12 +139,9 @@ class Explanation:
     """What could not be looked up, and why."""
     notes: tuple[str, ...] = ()
     """What is worth knowing but does not make the object unhealthy, such as a single eviction."""
-    is_well: bool = field(init=False, repr=False)
-    """The former name of `is_healthy`. It is a field so that JSON output has it too."""
 
     def __post_init__(self) -> None:
         _sanitize_fields(self, "subject", "namespace", "summary", "events", "gaps", "notes")
-        object.__setattr__(self, "is_well", self.is_healthy)
 
     def __str__(self) -> str:
         where = f" in {self.namespace}" if self.namespace not in ("", "default") else ""

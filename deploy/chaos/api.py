@@ -81,8 +81,8 @@ class Chaos:
 
     Targets are named as in `argosy status`, such as `etcd-1`, `apiserver-1` or `node-1`. Each method injects its
     fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. A network
-    fault's `direction` is `egress` (what the targets send), `ingress` or `both`, the default. `one_way` is an alias
-    of `egress`, and `from_` and `with_` are aliases of `peers`.
+    fault's `direction` is `egress` (what the targets send), `ingress` or `both`, the default. A partition's
+    `peers` can also be passed as `from_`.
 
     Network faults count the packets that they hit. Healing one that no packet reached raises `FaultNeverFired`,
     unless `must_hit` is false. With `must_hit=True`, so does one whose hits could not be counted.
@@ -182,7 +182,6 @@ class Chaos:
         from_: Sequence[str] = (),
         groups: Sequence[Sequence[str]] = (),
         direction: str = "",
-        one_way: bool = False,
         for_s: float = 0.0,
         must_hit: bool | None = None,
     ) -> Injected:
@@ -191,18 +190,14 @@ class Chaos:
         parts = [list(group) for group in groups] or [list(names), *([others] if others else [])]
         if groups and (names or others):
             raise FaultError("pass either target names or groups, not both")
-        return self._inject(
-            "partition", (), for_s, must_hit=must_hit, groups=parts, direction=direction, one_way=one_way
-        )
+        return self._inject("partition", (), for_s, must_hit=must_hit, groups=parts, direction=direction)
 
     def loss(
         self,
         *names: str,
         percent: float,
         peers: Sequence[str] = (),
-        with_: Sequence[str] = (),
         direction: str = "",
-        one_way: bool = False,
         for_s: float = 0.0,
         must_hit: bool | None = None,
     ) -> Injected:
@@ -214,9 +209,7 @@ class Chaos:
             must_hit=must_hit,
             percent=percent,
             peers=peers,
-            others=with_,
             direction=direction,
-            one_way=one_way,
         )
 
     def delay(
@@ -225,7 +218,6 @@ class Chaos:
         delay_ms: float,
         jitter_ms: float = 0.0,
         direction: str = "",
-        one_way: bool = False,
         for_s: float = 0.0,
         must_hit: bool | None = None,
     ) -> Injected:
@@ -238,7 +230,6 @@ class Chaos:
             delay_ms=delay_ms,
             jitter_ms=jitter_ms,
             direction=direction,
-            one_way=one_way,
         )
 
     def bandwidth(
@@ -247,7 +238,6 @@ class Chaos:
         rate: str = "",
         bits_per_s: int = 0,
         direction: str = "",
-        one_way: bool = False,
         for_s: float = 0.0,
         must_hit: bool | None = None,
     ) -> Injected:
@@ -260,14 +250,7 @@ class Chaos:
             rate=rate,
             bits_per_s=bits_per_s,
             direction=direction,
-            one_way=one_way,
         )
-
-    def rate(
-        self, *names: str, bits_per_s: int, one_way: bool = False, for_s: float = 0.0, must_hit: bool | None = None
-    ) -> Injected:
-        """Limit bandwidth. This is an alias of `bandwidth`."""
-        return self.bandwidth(*names, bits_per_s=bits_per_s, one_way=one_way, for_s=for_s, must_hit=must_hit)
 
     def fill_disk(self, *names: str, percent: float = 100.0, for_s: float = 0.0) -> Injected:
         """Fill the disk of an etcd member, or of a node that has its own disk, up to `percent`."""

@@ -6,7 +6,6 @@ The sources are parsed, because signatures as written and the docstrings of attr
 from __future__ import annotations
 
 import ast
-import copy
 import functools
 import importlib.util
 import re
@@ -189,15 +188,10 @@ def _class(node: ast.ClassDef, module: str) -> Iterator[ApiEntry]:
 
 
 def _as_method(member: ast.stmt, owner: ast.ClassDef, module: str) -> ast.stmt:
-    """Return the definition that `rate = bandwidth` or `get = direct(Resource.get)` stands for, or else `member`."""
+    """Return the definition that `get = direct(Resource.get)` stands for, or else `member`."""
     if not isinstance(member, ast.Assign):
         return member
     value = member.value
-    if isinstance(value, ast.Name) and (method := _find_method(owner, value.id)):
-        alias = copy.copy(method)
-        alias.name = _name(member)
-        alias.body = [ast.Expr(ast.Constant(f"An alias of `{method.name}`."))]
-        return alias
     while isinstance(value, ast.Call) and value.args:
         value = value.args[0]
     twin_name = owner.name.removeprefix("Sync")

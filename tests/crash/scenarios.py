@@ -49,14 +49,14 @@ UNUSED_IMAGE = ("image load {in}/image.tar", "image remove crash.test/loaded:1")
 READ_ONLY = {
     "addons list", "chaos status", "clusters", "doctor", "export logs", "image list", "logs", "node list",
     "recording show", "service url", "status", "store get", "store keys", "store members", "store watch",
-    "token list", "ui", "why", "help", "version", "container health", "container kubeconfig", "container recording",
+    "token list", "dashboard", "why",
+    "help", "version", "container health", "container kubeconfig", "container recording",
     "container secret-values", "image cache list", "image store list", "template list",
 }  # fmt: skip
 """The commands that change no cluster."""
 NOT_SWEPT = {
     "addons enable": "It is another name for `addons add`.",
     "addons disable": "It is another name for `addons remove`.",
-    "chaos bandwidth": "It is another name for `chaos rate`.",
     "chaos api": "It makes one API request, which creates an object or does not.",
     "store keep": "Its start state takes minutes to make. test_diverged_members.py kills it at each stage instead.",
     "container run": "It runs `up`, `start` and `stop`. The image's tests stop and kill its container instead.",
@@ -68,8 +68,8 @@ NOT_SWEPT = {
         f"chaos pod {effect}": "It creates one object, which `chaos status` lists and `chaos heal` deletes."
         for effect in (
             *("kill", "kill-container", "fail", "pause", "cpu-stress", "memory-stress"),
-            *("partition", "delay", "loss", "bandwidth", "rate", "dns-error", "endpoint-delay"),
-            *("io-delay", "slow-disk", "io-error", "disk-full", "fill-disk", "skew-clock"),
+            *("partition", "delay", "loss", "bandwidth", "dns-error", "endpoint-delay"),
+            *("io-delay", "io-error", "disk-full", "skew-clock"),
             *("http-delay", "http-abort", "http-status"),
         )
     },
@@ -372,7 +372,7 @@ ALL = [
     fault("partition node-1"),
     fault("loss node-1 --percent 1"),
     fault("delay node-1 --by 1ms"),
-    fault("rate node-1 --to 100mbit"),
+    fault("bandwidth node-1 --to 100mbit"),
     fault("fill-disk etcd-1 --percent 60"),
     fault("slow-disk etcd-1 --by 1ms"),
     fault("skew-clock scheduler-1 --by 1s"),

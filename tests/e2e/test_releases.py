@@ -1,8 +1,8 @@
-"""Tests today's code with the programs, manifests, clusters and backups of earlier releases, from the Git history.
+"""Tests today's code with the programs, manifests, clusters and backups of the last release, from the Git history.
 
-The interface snapshots compare only names. Here each release's own tests check what its examples and guides do.
+The interface snapshot compares only names. Here the release's own tests check what its examples and guides do.
 
-For each release, they also run the tests of a project from its `argosy operator init`, upgrade a cluster and restore
+They also run the tests of a project from its `argosy operator init`, upgrade a cluster and restore
 a backup that it made, and apply the example manifests that it accepted. Finally they join a node and a control plane
 of that release to an upgraded cluster, upgrade them, and change a gate.
 """
@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import shutil
 import sys
 import tarfile
@@ -23,7 +22,6 @@ from xml.etree import ElementTree
 import pytest
 
 from argosy.testing import Cluster, run
-from argosy.versions.releases import parse_release
 from tests.e2e import earlier_features, planes
 from tests.e2e.machines import Machine, create_machines
 from tests.released import history
@@ -33,30 +31,22 @@ from tests.termination import run_interruptibly
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(1200)]
 
 PROGRAM_TESTS = {
-    "api": {
-        "tests/unit/argosy/typed/test_typed.py::test_the_examples_run": "0.4.0",
-        "tests/unit/test_simulate_page.py::test_a_command_accepts_its_examples": "0.4.0",
-        "tests/unit/test_simulate_page.py::test_a_command_prints_what_the_page_shows[fixture]": "0.4.0",
-        "tests/e2e/api/test_grpc_page.py::test_node_creates_and_watches_an_object": "0.4.0",
-        "tests/e2e/api/test_grpc_page.py::test_node_creates_watches_and_deletes_an_object": "0.6.0",
-        "tests/unit/test_class_pages.py": "0.5.0",
-        "tests/e2e/operators/test_guide.py": "0.5.0",
-    },
-    "nodes": {
-        "tests/e2e/cluster/test_docs.py": "0.4.0",
-        "tests/e2e/api/test_sdk.py::test_the_chaos_example": "0.4.0",
-        "tests/e2e/faults/test_network.py::test_examples_in_the_faults_guide_pass": "0.4.0",
-        "tests/e2e/faults/test_pods.py::test_the_guides_python_and_manifest_work": "0.4.0",
-    },
+    "api": (
+        "tests/unit/argosy/typed/test_typed.py::test_the_examples_run",
+        "tests/unit/test_simulate_page.py::test_a_command_accepts_its_examples",
+        "tests/unit/test_simulate_page.py::test_a_command_prints_what_the_page_shows[fixture]",
+        "tests/e2e/api/test_grpc_page.py::test_node_creates_watches_and_deletes_an_object",
+        "tests/unit/test_class_pages.py",
+        "tests/e2e/operators/test_guide.py",
+    ),
+    "nodes": (
+        "tests/e2e/cluster/test_docs.py",
+        "tests/e2e/api/test_sdk.py::test_the_chaos_example",
+        "tests/e2e/faults/test_network.py::test_examples_in_the_faults_guide_pass",
+        "tests/e2e/faults/test_pods.py::test_the_guides_python_and_manifest_work",
+    ),
 }
-"""The tests that run a release's examples and guide programs, each with the first release that has it."""
-RENAMED_TESTS = {"tests/e2e/api/test_grpc_page.py::test_node_creates_and_watches_an_object": "0.6.0"}
-"""Each has the first release in which it has another name."""
-REWORDED = {
-    r"(?m)^(\d+)\. When (the operator .+\)), ([A-Z].+)$": r"\1. \3\n   This happens when \2.",
-    r"(?m)^\$ argosy chaos heal$": "$ argosy chaos heal --no-must-hit",
-}
-"""Gives a release's guides today's wording and the changelog's upgrade steps, so that they are still checked."""
+"""The release's tests that run its examples and guide programs."""
 LOGGER = {
     "apiVersion": "v1",
     "kind": "Pod",
@@ -77,7 +67,7 @@ LOGGER = {
 }
 
 
-@pytest.fixture(params=history.COMMITS)
+@pytest.fixture(params=[history.LAST])
 def tree(request: pytest.FixtureRequest) -> Iterator[Path]:
     """Yield a directory with a release's files, named after it. It is not in /tmp, which nodes cannot see."""
     (ROOT / "build").mkdir(exist_ok=True)
@@ -102,15 +92,7 @@ def test_examples_and_guide_programs_behave_as_they_did(tree: Path, group: str) 
     shutil.rmtree(tree / "argosy")  # `import argosy` now finds today's code.
     shutil.rmtree(tree / f"argosy-{tree.name}.dist-info")
     shutil.copy(ROOT / "tests/released/own_examples.py", tree / "conftest.py")
-    for page in tree.glob("docs/**/*.md"):
-        for earlier, today in REWORDED.items():
-            page.write_text(re.sub(earlier, today, page.read_text("utf-8")), "utf-8")
-    release = parse_release(tree.name)
-    gone = {test for test, first in RENAMED_TESTS.items() if parse_release(first) <= release}
-    tests = [
-        test for test, first in PROGRAM_TESTS[group].items() if parse_release(first) <= release and test not in gone
-    ]
-    run_tests(tree, "--durations=10", "--tb=short", *tests)
+    run_tests(tree, "--durations=10", "--tb=short", *PROGRAM_TESTS[group])
 
 
 def test_generated_operator_passes_its_tests(tree: Path, tmp_path: Path) -> None:
@@ -134,17 +116,17 @@ def accepted_examples(cluster: Cluster, tree: Path) -> set[str]:
     return set(cluster.kubectl_result("create", "--dry-run=server", "-oname", *files, timeout_s=120).stdout.split())
 
 
-def check_contents(cluster: Cluster, secret: dict, *, has_earlier_features: bool) -> None:
+def check_contents(cluster: Cluster, secret: dict) -> None:
     assert cluster.get("secret", "known") == secret
     cluster.eventually(lambda: cluster.exec("logger", "cat", "/data/file"), equals="kept\n")
-    assert earlier_features.probe(cluster) == dict.fromkeys(earlier_features.NAMES, has_earlier_features)
+    assert earlier_features.probe(cluster) == dict.fromkeys(earlier_features.NAMES, False)
     log = "/api/v1/namespaces/default/pods/logger/log?stream=Stderr"
-    expected = {"err"} if has_earlier_features else {"out", "err"}
+    expected = {"out", "err"}
     cluster.eventually(lambda: set(cluster.kubectl("get", "--raw", log).split()), equals=expected)
 
 
 def test_cluster_and_backup_open(tree: Path, target: Cluster, tmp_path: Path) -> None:
-    backup, release = str(tmp_path / "backup"), parse_release(tree.name)
+    backup = str(tmp_path / "backup")
     history.run_release(tree, target, "up", "--nodes=1", "--stores=1", "--no-uplink")
     target.apply(LOGGER)
     target.kubectl("create", "secret", "generic", "known", "--from-literal=a=b")
@@ -161,11 +143,11 @@ def test_cluster_and_backup_open(tree: Path, target: Cluster, tmp_path: Path) ->
     target.argosy("stop", timeout_s=120)
     target.argosy("start", timeout_s=180)
     assert "created_by" in json.loads((target.state / "cluster.json").read_bytes())
-    check_contents(target, secret, has_earlier_features=release < (0, 6, 0))
+    check_contents(target, secret)
 
     target.argosy("down", timeout_s=120)
     target.argosy("restore", backup, timeout_s=180)
-    check_contents(target, secret, has_earlier_features=release < (0, 5, 0))
+    check_contents(target, secret)
     assert accepted - accepted_examples(target, tree) == set()
 
 
@@ -201,6 +183,5 @@ def test_machines_join_during_an_upgrade_and_change_their_gates(tree: Path, tmp_
             )
         assert "now has the feature gates of its cluster" in worker.argosy(*join)
         cluster.eventually(lambda: gate not in declared_features())
-        has_earlier_features = parse_release(created_by) < (0, 5, 0)
         for plane in (first, second):
-            assert set(earlier_features.probe(planes.cluster_of(plane)).values()) == {has_earlier_features}
+            assert set(earlier_features.probe(planes.cluster_of(plane)).values()) == {False}

@@ -60,8 +60,8 @@ def open_page(
 
 @contextlib.contextmanager
 def argosy_ui(*arguments: str) -> Iterator[str]:
-    """Run `argosy ui` and yield its URL, then assert that it exits cleanly."""
-    line = [sys.executable, "-m", "argosy.cli", "ui", "--no-browser", *arguments]
+    """Run `argosy dashboard` and yield its URL, then assert that it exits cleanly."""
+    line = [sys.executable, "-m", "argosy.cli", "dashboard", "--no-browser", *arguments]
     with subprocess.Popen(line, stdout=subprocess.PIPE, text=True) as process:
         try:
             yield re.search(r"http://\S+", process.stdout.readline())[0]

@@ -11,11 +11,11 @@ from tests.root import ROOT
 
 COMMITS = {
     "0.4.0": "f9f82b9a",
-    "0.5.0": "0cbaf754",
-    "0.6.0": "83ad4ae44",
     "0.7.0": "12256ff06",
 }
-"""The releases whose programs, clusters and backups tests/e2e/test_releases.py tries with today's code."""
+"""The releases that wrote the archives `tests/stored/release-*`."""
+LAST = "0.7.0"
+"""The release whose programs, clusters and backups tests/e2e/test_releases.py tries with today's code."""
 
 
 def export_release(release: str, directory: Path, repository: Path = ROOT) -> Path:

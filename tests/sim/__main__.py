@@ -3,7 +3,7 @@
 python -m tests.sim 17                    # one seed, its trace on stdout
 python -m tests.sim 17 --messages         # with every message
 python -m tests.sim 17 --plant lying-disk # with a planted bug
-python -m tests.sim 17 --recording FILE   # for `argosy ui FILE` and `argosy recording show FILE`
+python -m tests.sim 17 --recording FILE   # for `argosy dashboard FILE` and `argosy recording show FILE`
 python -m tests.sim --seeds 200-999       # many, on all cores; exit status 1 when one fails
 python -m tests.sim --seeds 0-199 --cover # plays none, but names a few that have all kinds of faults
 """

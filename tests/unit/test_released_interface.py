@@ -1,13 +1,10 @@
-"""Nothing that a release offered is removed: Python names, fixtures, commands, flags, variables and JSON keys."""
+"""What the last release offered stays, apart from its aliases: names, fixtures, commands, flags and JSON keys."""
 
-import re
 from types import ModuleType
 
 import pytest
-from packaging.version import Version
 
 from tests.released import command_line, environment, json_output, pytest_plugin, python_names, snapshot
-from tests.root import ROOT
 
 PARTS = {
     "python": python_names,
@@ -25,12 +22,8 @@ def test_everything_that_was_released_is_still_offered(prefix: str, part: Module
         released = {subject: words for subject, words in snapshot.read(release).items() if subject.startswith(prefix)}
         assert released
         breaks = snapshot.find_breaks(released, current)
-        assert not breaks, "\n".join([f"This breaks users of {release}. Keep the old form as an alias.", *breaks])
-
-
-def test_every_release_since_0_4_0_has_a_snapshot() -> None:
-    releases = re.findall(r"(?m)^###? (\d[\d.]+)", (ROOT / "CHANGELOG.md").read_text())
-    assert snapshot.list_releases() == sorted(each for each in releases if Version(each) >= Version("0.4.0"))
+        advice = f"This breaks users of {release}. If they gain, add the step to the changelog and edit the snapshot."
+        assert not breaks, "\n".join([advice, *breaks])
 
 
 def test_every_command_with_json_output_has_a_producer() -> None:

@@ -54,7 +54,7 @@ def test_the_navigation_lists_every_page_once() -> None:
 def test_every_page_of_a_release_still_exists_or_redirects_to_a_page() -> None:
     redirects = tomllib.loads(CONFIG.read_text(encoding="utf-8"))["project"]["plugins"]["redirects"]["redirect_maps"]
     released = set(read_released_pages())
-    assert len(released) > 100
+    assert len(released) > 50
     targets = {page: redirects.get(page, page).partition("#")[0] for page in released | set(redirects)}
     lost = sorted(page for page, target in targets.items() if not (ROOT / "docs" / target).is_file())
     assert not lost, "In zensical.toml, redirect each of these to a page that exists."

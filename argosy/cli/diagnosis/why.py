@@ -127,7 +127,7 @@ def why(flags: WhyOptions) -> None:
     if as_json:
         explanations = [dataclasses.asdict(each) for each in report.found]
         result = {"is_healthy": is_healthy, "explanations": explanations, "not_checked": report.unchecked}
-        text = json.dumps({**result, "notes": report.notes, "is_well": is_healthy}, indent=1)
+        text = json.dumps({**result, "notes": report.notes}, indent=1)
     else:
         text = "\n\n".join(map(str, report.found)) or sanitize_line(report.healthy_message)
         if report.notes:

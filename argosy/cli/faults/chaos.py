@@ -42,12 +42,9 @@ DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Print what would 
 DirectionOption = Annotated[
     str, typer.Option(help="Traffic to affect: egress (what the components send), ingress or both. [default: both]")
 ]
-OneWayOption = Annotated[bool, typer.Option("--one-way", help="Alias of --direction egress.")]
 PeersOption = Annotated[
     list[str] | None,
-    typer.Option(
-        "--peer", "--from", "--with", help="Affect only the traffic with these components. Can be repeated."
-    ),
+    typer.Option("--peer", "--from", help="Affect only the traffic with these components. Can be repeated."),
 ]
 
 
@@ -75,7 +72,6 @@ def register(app: typer.Typer) -> None:
     group.command("api", cls=grouped_by(api.FLAG_HEADINGS))(inject_api_fault)
     for name, command in commands.items():
         group.command(name)(command)
-    group.command("rate", help="Limit bandwidth. This is an alias of `bandwidth`.")(limit_bandwidth)
     pod.register(group)
     chaos_test.register(group)
     app.add_typer(group, name="chaos")
@@ -136,7 +132,6 @@ def partition(
         str, typer.Option(help="Groups to isolate from each other, separated by colons, such as a,b:c:d.")
     ] = "",
     direction: DirectionOption = "",
-    one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
@@ -157,7 +152,7 @@ def partition(
         raise ValueError(f"--groups {groups}: a group is empty")
     if from_ and not others:
         raise ValueError(f"--from {','.join(from_)}: names no component; omit --from to isolate from all others")
-    settings = {"groups": [*parts, *([others] if others else [])], "direction": direction, "one_way": one_way}
+    settings = {"groups": [*parts, *([others] if others else [])], "direction": direction}
     _inject(name, "partition", [], settings, for_, dry_run)
 
 
@@ -166,13 +161,12 @@ def drop_packets(
     percent: Annotated[float, typer.Option(help="Percentage of packets to drop.")],
     peers: PeersOption = None,
     direction: DirectionOption = "",
-    one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Drop a random share of components' packets."""
-    settings = {"percent": percent, "peers": peers, "direction": direction, "one_way": one_way}
+    settings = {"percent": percent, "peers": peers, "direction": direction}
     _inject(name, "loss", targets, settings, for_, dry_run)
 
 
@@ -181,7 +175,6 @@ def add_latency(
     by: Annotated[str, typer.Option(help="Delay to add in each direction, such as 50ms.")],
     jitter: Annotated[str, typer.Option(help="Random variation of the delay, such as 5ms.")] = "",
     direction: DirectionOption = "",
-    one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
@@ -191,16 +184,14 @@ def add_latency(
         "delay_ms": parse_duration_flag(by, "--by") * 1000,
         "jitter_ms": parse_duration_flag(jitter, "--jitter") * 1000 if jitter else 0.0,
         "direction": direction,
-        "one_way": one_way,
     }
     _inject(name, "delay", targets, settings, for_, dry_run)
 
 
 def limit_bandwidth(
     targets: TargetsArgument,
-    to: Annotated[str, typer.Option("--to", "--rate", help="Bandwidth limit, such as 512kbit or 10mbit.")],
+    to: Annotated[str, typer.Option(help="Bandwidth limit, such as 512kbit or 10mbit.")],
     direction: DirectionOption = "",
-    one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
@@ -212,9 +203,7 @@ def limit_bandwidth(
         bits_per_s = pod_faults.bits_per_s(to)
     except ValueError as error:
         raise ValueError(f"--to {to}: {error}") from None
-    _inject(
-        name, "rate", targets, {"bits_per_s": bits_per_s, "direction": direction, "one_way": one_way}, for_, dry_run
-    )
+    _inject(name, "rate", targets, {"bits_per_s": bits_per_s, "direction": direction}, for_, dry_run)
 
 
 def fill_disk(

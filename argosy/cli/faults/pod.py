@@ -18,15 +18,13 @@ from argosy.objects.types import JsonObject
 NamespaceOption = Annotated[str, typer.Option("-n", "--namespace", help="Namespace of the pods and Services.")]
 
 FLAG_HEADINGS = {
-    "Effect options": "--for --grace-period --workers --load --size --delay --jitter --percent --rate "
+    "Effect options": "--for --grace-period --workers --load --size --jitter --percent --to "
     "--by --clock --pattern --random --errno --status --body --set-header",
     "Match options": "--volume-path --port --path --method --request-header --code --response-header --stage",
-    "Network options": "--peer --direction --one-way",
+    "Network options": "--peer --direction",
     "Target options": "--selector --service --namespace --count --select-once --container",
     "General options": "--dry-run --name --kubeconfig --context --help",
 }
-ALIASES = {"bandwidth": "rate", "io-delay": "slow-disk", "disk-full": "fill-disk"}
-"""The names that the same faults have on nodes."""
 
 
 def _common(
@@ -69,7 +67,6 @@ def _on_network(
         typer.Option(
             "--peer",
             "--from",
-            "--with",
             help="Affect only the traffic with this TARGET, NAMESPACE:TARGET or CIDR. Can be repeated.",
         ),
     ] = None,
@@ -77,7 +74,6 @@ def _on_network(
         str,
         typer.Option(help="egress, ingress or both. The default is both for partition and bandwidth, else egress."),
     ] = "",
-    one_way: Annotated[bool, typer.Option("--one-way", help="Same as --direction egress.")] = False,
 ) -> None:
     """Declare the flags of network faults."""
 
@@ -125,7 +121,7 @@ def loss(percent: Annotated[float, typer.Option(help="Percentage of packets to d
 
 
 def bandwidth(
-    rate: Annotated[str, typer.Option("--to", "--rate", help="Limit for each pod, such as 512kbit or 10mbit.")],
+    rate: Annotated[str, typer.Option("--to", help="Limit for each pod, such as 512kbit or 10mbit.")],
 ) -> JsonObject:
     """Limit pods' network bandwidth."""
     return {"bandwidth": {"rate": rate}}
@@ -191,8 +187,6 @@ def register(chaos: typer.Typer) -> None:
             command = _command(build, *flags, _common)
             name = build.__name__.replace("_", "-")
             group.command(name, cls=grouped_by(FLAG_HEADINGS))(command)
-            if name in ALIASES:
-                group.command(ALIASES[name], cls=grouped_by(FLAG_HEADINGS), hidden=True)(command)
     chaos.add_typer(group, name="pod")
     chaos.command("probe")(probe)
 

@@ -21,12 +21,8 @@ def to_go_duration(text: str) -> str:
     return text
 
 
-ByOption = Annotated[
-    str, typer.Option("--by", "--delay", callback=to_go_duration, help="Delay to add, such as 100ms.")
-]
-VolumeOption = Annotated[
-    str, typer.Option("--volume-path", "--volume", help="Path at which the container mounts the volume.")
-]
+ByOption = Annotated[str, typer.Option("--by", callback=to_go_duration, help="Delay to add, such as 100ms.")]
+VolumeOption = Annotated[str, typer.Option("--volume-path", help="Path at which the container mounts the volume.")]
 FilesOption = Annotated[str, typer.Option(help="Affect only the files that match this glob, such as '/data/*.log'.")]
 MethodsOption = Annotated[
     list[str] | None, typer.Option(help="Affect only this operation, such as read, write or fsync. Can be repeated.")

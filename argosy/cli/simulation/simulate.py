@@ -118,7 +118,7 @@ class Options:
         str, _option("FILE", f"Where to write the HTML report, or '' for none. Default: {DEFAULT_HTML}.")
     ] = DEFAULT_HTML
     as_json: Annotated[bool, typer.Option("--json", help="Print the results as JSON.")] = False
-    recording: Annotated[str, _option("FILE", "Record the first seed's run, for `argosy ui`.")] = ""
+    recording: Annotated[str, _option("FILE", "Record the first seed's run, for `argosy dashboard`.")] = ""
 
 
 def register(app: typer.Typer) -> None:

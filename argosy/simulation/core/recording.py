@@ -1,4 +1,4 @@
-"""Saves a simulation as a recording that `argosy ui` opens.
+"""Saves a simulation as a recording that `argosy dashboard` opens.
 
 Recording sets no timers and draws no random numbers, so it does not change the run.
 """

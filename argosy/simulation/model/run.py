@@ -39,7 +39,7 @@ def run_scenario(
     """Simulate a scenario and return its measurements. The same scenario and seed give the same result.
 
     `progress` is called often with the simulated seconds since time 0, which are negative during the warm-up. If
-    `recording` is given, a recording for `argosy ui` is written there. Raises ScenarioError if the API server rejects
+    `recording` is given, a recording is written there. Raises ScenarioError if the API server rejects
     an object or an event.
     """
     return virtual.run(_simulate(scenario, seed, progress or (lambda _: None), recording))

@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: d2a4a635f681f5671c2ac98ebf58305dd7722e7d4fc8466201b563a7528d5016 */
+/* Made by `make page`; do not edit. Sources: c8716cfa35f4aace1b886c9107be854c4175b23cf42a0a3075b3a80f5418324c */
 /* Includes Preact.
 
 The MIT License (MIT)
@@ -372,6 +372,6 @@ hash.startsWith("#token=")&&location.reload())}async connect(){await this.#s(),t
 onNews()}}async#s(){let{parts:e,next:n,anew:o,actions:s,trouble:i}=await this.#r(`story?from=${this.#t}`);if(o)throw location.reload(),new Error("The oldest dat\
 a was dropped to stay within the size limit. Reloading\u2026");for(let c of e)this.#e.add(c);this.#t=n,this.actions=s,this.trouble=i}async#r(e,n,[o,...s]=jo){let i={
 Authorization:`Bearer ${this.#n}`,"Content-Type":"application/json"},c=await fetch(e,{...n,headers:i}).catch(()=>null);if(!c){if(!o)throw new Error("Cannot reac\
-h argosy ui. Start it again and open the URL that it prints.");return await new Promise(a=>setTimeout(a,o)),this.#r(e,n,s)}if(!c.ok)throw new Error(await c.text());
-return c.json()}};async function Fo(t){let e=new Ae,n=document.getElementById("story"),o=n?null:new Qe(e);try{n?e.add(await Ee(n.textContent)):await o.connect()}catch(s){t.firstElementChild.
+h argosy dashboard. Start it again and open the URL that it prints.");return await new Promise(a=>setTimeout(a,o)),this.#r(e,n,s)}if(!c.ok)throw new Error(await c.
+text());return c.json()}};async function Fo(t){let e=new Ae,n=document.getElementById("story"),o=n?null:new Qe(e);try{n?e.add(await Ee(n.textContent)):await o.connect()}catch(s){t.firstElementChild.
 textContent=s.message;return}document.title=`${e.about.title} \xB7 Argosy`,t.replaceChildren(),jt(r(En,{story:e,server:o}),t)}Fo(document.getElementById("page"));})();

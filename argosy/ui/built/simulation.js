@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: d2a4a635f681f5671c2ac98ebf58305dd7722e7d4fc8466201b563a7528d5016 */
+/* Made by `make page`; do not edit. Sources: c8716cfa35f4aace1b886c9107be854c4175b23cf42a0a3075b3a80f5418324c */
 /* Includes uPlot.
 
 The MIT License (MIT)

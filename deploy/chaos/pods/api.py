@@ -32,8 +32,6 @@ class Options(TypedDict, total=False):
     direction: str
     for_s: float
     from_: Sequence[str]
-    with_: Sequence[str]
-    one_way: bool
 
 
 class HttpOptions(Options, total=False):
@@ -55,8 +53,8 @@ class PodChaos:
     (`*` for all), `labels`, `service`, `count` (choose that many pods at random) and `for_s` (heal after that long).
     A fault follows its pods' labels, unless `select_once` keeps the targets and peers that it chose first.
     Faults on processes, clocks and volumes take `containers`. Network faults take `direction` (`egress`, `ingress`
-    or `both`) and `peers`, which are targets, `NAMESPACE:TARGET` or CIDRs. As in node faults, `from_` and `with_`
-    also name peers, and `one_way` means `egress`.
+    or `both`) and `peers`, which are targets, `NAMESPACE:TARGET` or CIDRs. As in node faults, `from_` also
+    names peers.
 
     HTTP faults select messages by `path`, `method`, `request_headers`, `code`, `response_headers` and `percent`.
     Their `direction` is `ingress` (requests to the pods) by default, and their `stage` is `request` or `response`.
@@ -109,8 +107,6 @@ class PodChaos:
         if bool(rate) == bool(bits_per_s):
             raise FaultError("set either rate, such as '1mbit', or bits_per_s")
         return self.inject({"bandwidth": {"rate": rate or f"{bits_per_s}bit"}}, *targets, **options)
-
-    rate = bandwidth
 
     def dns_error(
         self, *targets: str, patterns: Sequence[str] = (), random: bool = False, **options: Unpack[Options]
@@ -170,9 +166,6 @@ class PodChaos:
     def disk_full(self, *targets: str, volume_path: str, **options: Unpack[Options]) -> InjectedPodFault:
         """Leave no free space on the volume mounted at `volume_path`."""
         return self.inject({"diskFull": {"volumePath": volume_path}}, *targets, **options)
-
-    slow_disk = io_delay
-    fill_disk = disk_full
 
     def http_delay(
         self, *targets: str, port: int, delay_ms: float, **options: Unpack[HttpOptions]
@@ -257,12 +250,10 @@ def _reject_unknown(options: Options, known: type) -> None:
 
 
 def _network(options: Options, namespace: str) -> JsonObject:
-    peers = (options.get("peers", ()), options.get("from_", ()), options.get("with_", ()))
+    peers = (options.get("peers", ()), options.get("from_", ()))
     network = parse_peers([peer for each in peers for peer in _as_list(each)], namespace)
     if direction := options.get("direction"):
         network["direction"] = direction.capitalize()
-    if options.get("one_way") and network.setdefault("direction", "Egress") != "Egress":
-        raise FaultError(f"one-way means the direction egress, so it cannot be combined with {direction}")
     return network
 
 

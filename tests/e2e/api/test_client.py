@@ -158,7 +158,7 @@ async def test_lists_have_typed_items_pages_and_reduced_forms(client: Client) ->
     assert (first.items, rest.items) == (created[:2], created[2:])
     assert (await maps.list(**selected, fields="metadata.name=list-1")).items == [created[1]]
     assert (await maps.lean().list(**selected)).items == [meta.without_managed_fields(obj) for obj in created]
-    assert (await maps.outlines().list(**selected)).items == [reduce_to_metadata(obj) for obj in created]
+    assert (await maps.metadata_only().list(**selected)).items == [reduce_to_metadata(obj) for obj in created]
     assert (await maps.apply(created[0]))["data"] == {"a": "b"}
     await maps.delete_collection(labels={"test": "list"})
     assert (await maps.list(**selected)).items == []

@@ -44,7 +44,7 @@ def test_partitioning_the_etcd_leader_loses_no_writes(cluster: Cluster, one_way:
         stream.wait_for_writes()
         old = cluster.eventually(lambda: leader(cluster))
         peers = [name for name in MEMBERS if name != old]
-        with cluster.chaos.partition(old, from_=peers, one_way=one_way):
+        with cluster.chaos.partition(old, from_=peers, direction="egress" if one_way else "both"):
             cluster.eventually(
                 lambda: find_leader_among(cluster, peers) in peers, what="the others elect one of them"
             )

@@ -249,4 +249,4 @@ def test_an_error_can_be_rebuilt_as_a_process_pool_does() -> None:
     error.add_note("noted")
     copied = copy.deepcopy(error)
     assert (copied.status, str(copied), copied.__notes__) == (error.status, error.message, ["noted"])
-    assert copied.is_uid_mismatch and copied.is_of_another
+    assert copied.is_uid_mismatch

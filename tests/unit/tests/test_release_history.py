@@ -8,8 +8,8 @@ from tests.released import history
 from tests.root import ROOT
 
 
-def test_every_release_with_a_snapshot_has_a_commit() -> None:
-    assert {path.stem for path in ROOT.glob("tests/released/*.txt")} - {RELEASE} == history.COMMITS.keys()
+def test_the_last_release_has_a_snapshot_and_a_commit() -> None:
+    assert {path.stem for path in ROOT.glob("tests/released/*.txt")} - {RELEASE} == {history.LAST}
 
 
 def test_a_clone_without_the_release_is_an_error(tmp_path) -> None:

@@ -1,4 +1,4 @@
-// The entry point. It loads the recording that is embedded in the page, or else the one that `argosy ui` serves.
+// The entry point. It loads the recording that is embedded in the page, or else the one that `argosy dashboard` serves.
 
 import { render } from "preact";
 import { App } from "./app.jsx";

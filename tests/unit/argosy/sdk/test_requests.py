@@ -144,7 +144,7 @@ async def test_only_conflicts_are_attempted_five_times(*, reason: str, times_s: 
 async def test_a_name_that_would_change_the_path_is_never_sent(*, namespace: str, code: int) -> None:
     servers = Servers()
     client = servers.connect()
-    client.implied_namespace = namespace
+    client.namespace = namespace
     for request in (
         *(client.pods.delete(name) for name in ("", "..", "a/b", "a%2F", 1)),
         client.pods.get("a", namespace=".."),
@@ -244,9 +244,9 @@ async def test_a_plain_watch_requests_no_extras_and_delivers_the_events_before_a
 def test_a_sync_client_has_its_clients_settings_and_typed_handles() -> None:
     servers = Servers(events("ADDED"))
     wrapped = servers.connect()
-    wrapped.implied_namespace = "ns"
+    wrapped.namespace = "ns"
     with SyncClient(wrapped.clone) as client:
-        assert (client.implied_namespace, client.server, client.transport, client.typed, wrapped.typed) == (
+        assert (client.namespace, client.server, client.transport, client.typed, wrapped.typed) == (
             "ns",
             "a",
             "grpc",

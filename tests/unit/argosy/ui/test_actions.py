@@ -15,8 +15,7 @@ def test_every_component_fault_is_offered_with_flags_that_its_command_takes() ->
     faults = [name for name, action in ACTIONS.items() if action.button == "Faults"]
     lines = [ClusterActions("mine", "", has_faults=True).build_command(name, values) for name in faults]
     without_a_component = {"random", "status", "api", "pod", "probe", "corrupt", "test"}
-    aliases = {"rate"}
-    assert {words[2] for words in lines} == set(chaos.commands) - without_a_component - aliases
+    assert {words[2] for words in lines} == set(chaos.commands) - without_a_component
     for _, _, command, *arguments in lines:
         assert chaos.commands[command].make_context(command, arguments).params["name"] == "mine"
 

@@ -50,7 +50,7 @@ def test_html_export_works_without_the_cluster_extra(tmp_path: Path) -> None:
         f"import sys; sys.modules.update(dict.fromkeys({optional_dependencies.CLUSTER_MODULES})); import "
         "argosy.cli; argosy.cli.main()"
     )
-    line = [sys.executable, "-c", program, "ui", "run.jsonl", "--html", "page.html"]
+    line = [sys.executable, "-c", program, "dashboard", "run.jsonl", "--html", "page.html"]
     assert (
         subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout == "Wrote page.html.\n"
     )

@@ -1,4 +1,4 @@
-"""Test access control in the `argosy ui` server."""
+"""Test access control in the `argosy dashboard` server."""
 
 from __future__ import annotations
 

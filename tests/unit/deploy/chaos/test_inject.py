@@ -94,7 +94,7 @@ def test_invalid_fault_is_rejected_with_a_reason(layout: Layout, process: subpro
         (lambda: chaos.skew_clock("etcd-1", skew_s=5, pods=True), "only a node has pods"),
         (lambda: chaos.loss("etcd-1", percent=0), "more than 0 and at most 100"),
         (lambda: chaos.delay("etcd-1", delay_ms=5, jitter_ms=6), "between 0 and the delay"),
-        (lambda: chaos.rate("etcd-1", bits_per_s=5), "at least 8000"),
+        (lambda: chaos.bandwidth("etcd-1", bits_per_s=5), "at least 8000"),
         (lambda: chaos.pause("etcd-2"), "etcd-2 is not running"),
         (lambda: chaos.heal("7"), "fault 7 is not active"),
     ):

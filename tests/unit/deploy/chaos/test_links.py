@@ -112,7 +112,10 @@ def test_partitions_between_two_and_from_all(layout: Layout, chaos: Chaos) -> No
 
 @pytest.mark.parametrize(
     ("target", "options"),
-    [("etcd-1", {"from_": ["etcd-2"], "one_way": True}), ("etcd-2", {"peers": ["etcd-1"], "direction": "Ingress"})],
+    [
+        ("etcd-1", {"from_": ["etcd-2"], "direction": "egress"}),
+        ("etcd-2", {"peers": ["etcd-1"], "direction": "Ingress"}),
+    ],
 )
 def test_one_way(layout: Layout, chaos: Chaos, target: str, options: dict) -> None:
     with chaos.partition(target, **options):
@@ -135,7 +138,7 @@ def test_a_partition_keeps_its_hooks_while_other_faults_change(layout: Layout, c
 
 
 def test_loss_and_delay(layout: Layout, chaos: Chaos) -> None:
-    with chaos.loss("etcd-1", percent=100, with_=["etcd-2"]):
+    with chaos.loss("etcd-1", percent=100, peers=["etcd-2"]):
         assert is_cut_off(layout, "etcd-2", "etcd-1")
         assert can_connect(layout, "cp-1", "etcd-1")
     with chaos.delay("etcd-1", delay_ms=60):
@@ -177,7 +180,7 @@ def test_bulk_data_crosses_a_delayed_link_intact(layout: Layout, chaos: Chaos) -
 
 
 def test_rate_limit_is_applied_and_removed(layout: Layout, chaos: Chaos) -> None:
-    with chaos.rate("etcd-1", bits_per_s=4_000_000, must_hit=False):
+    with chaos.bandwidth("etcd-1", bits_per_s=4_000_000, must_hit=False):
         shown = netns.run_command(["tc", "-n", layout.netns_name("lan"), "qdisc", "show", "dev", "v-etcd-1"])
         assert "rate 4Mbit" in shown
         assert "rate 4Mbit" in netns.run_command(
@@ -255,7 +258,7 @@ def test_lapses_are_repaired_and_reported(layout: Layout, chaos: Chaos) -> None:
 
 def test_each_fault_counts_only_its_own_hits(layout: Layout, chaos: Chaos) -> None:
     idle = chaos.partition("node-1", peers=["cp-1"])
-    with chaos.partition("etcd-1", peers=["etcd-2"], one_way=True) as cut, open_udp(layout, "etcd-1") as sender:
+    with chaos.partition("etcd-1", peers=["etcd-2"], direction="egress") as cut, open_udp(layout, "etcd-1") as sender:
         for _ in range(3):
             sender.sendto(b"lost", (ADDRESSES["etcd-2"], PORT))
         with chaos.loss("etcd-1", percent=100, peers=["cp-1"]) as lossy:

@@ -64,7 +64,7 @@ export class Server {
     const headers = { Authorization: `Bearer ${this.#token}`, "Content-Type": "application/json" };
     const response = await fetch(path, { ...options, headers }).catch(() => null);
     if (!response) {
-      if (!delay) throw new Error("Cannot reach argosy ui. Start it again and open the URL that it prints.");
+      if (!delay) throw new Error("Cannot reach argosy dashboard. Start it again and open the URL that it prints.");
       await new Promise((resolve) => setTimeout(resolve, delay));
       return this.#ask(path, options, laterDelays);
     }

@@ -26,12 +26,12 @@ class DryRun:
     ("line", "arguments", "described"),
     [
         (
-            "io-delay --volume /d --by 5ms --method read,WRITE",
+            "io-delay --volume-path /d --by 5ms --method read,WRITE",
             {"volume_path": "/d", "delay_ms": 5, "methods": ["read", "write"]},
             "ioDelay 5ms for read, write on /d",
         ),
         ("io-error --volume-path /d --errno enospc", {"volume_path": "/d", "errno": 28}, "ioError errno 28 on /d"),
-        ("fill-disk --volume-path /d -c db", {"volume_path": "/d", "containers": "db"}, "diskFull on /d"),
+        ("disk-full --volume-path /d -c db", {"volume_path": "/d", "containers": "db"}, "diskFull on /d"),
         ("skew-clock --by -90s -c db", {"skew_s": -90, "containers": "db"}, "clockSkew -1m30s: pod web"),
         (
             "skew-clock --by 2d --clock monotonic",
@@ -57,8 +57,8 @@ class DryRun:
             "httpReplace 429 for 200 responses",
         ),
         (
-            "rate --to 8000bit --one-way --peer db",
-            {"bits_per_s": 8000, "one_way": True, "with_": "db"},
+            "bandwidth --to 8000bit --direction egress --peer db",
+            {"bits_per_s": 8000, "direction": "egress", "from_": "db"},
             ", to pod db",
         ),
     ],
@@ -76,12 +76,10 @@ def test_a_command_and_its_method_agree(line, arguments, described, monkeypatch)
     assert method("web", **arguments).fault == objects.created
 
 
-def test_unknown_and_conflicting_options_are_rejected():
+def test_unknown_options_are_rejected():
     chaos = PodChaos(DryRun(), dry_run=True)
     with pytest.raises(FaultError, match="unknown errno 'EWHAT'"):
         chaos.io_error("web", volume_path="/d", errno="EWHAT")
-    with pytest.raises(FaultError, match="cannot be combined with ingress"):
-        chaos.partition("web", one_way=True, direction="ingress")
     with pytest.raises(TypeError, match=r"unknown option 'headers'.*request_headers"):
         chaos.http_abort("web", port=80, headers={})
 

@@ -196,8 +196,8 @@ def test_a_damaged_field_is_shown_or_reported_without_a_traceback(path: Path, da
     if holder[key] is ...:
         del holder[key]
     file.write_recording(damaged := path.with_name("damaged.jsonl"), lines)
-    verb = data.draw(st.sampled_from(["", "get pods", "events", "why", "changes", "diff", "ui"]))
+    verb = data.draw(st.sampled_from(["", "get pods", "events", "why", "changes", "diff", "dashboard"]))
     words = ["recording", "show", str(damaged), *verb.split()]
-    words = ["ui", str(damaged), "--html", f"{damaged}.html"] if verb == "ui" else words
+    words = ["dashboard", str(damaged), "--html", f"{damaged}.html"] if verb == "dashboard" else words
     failure = CliRunner().invoke(build_app(words[:1]), words).exception
     assert failure is None or isinstance(failure, file.RecordingError | ValueError | SystemExit)

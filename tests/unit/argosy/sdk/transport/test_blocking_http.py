@@ -64,7 +64,7 @@ def test_responses_are_understood(client, server) -> None:
         pod_list(1, pod("a", 1) | {"spec": {}}),
         web.json_response({"resources": [{"name": "pods", "kind": "Pod"}]}),
     ]
-    assert client.pods.outlines().list().items == [
+    assert client.pods.metadata_only().list().items == [
         reduce_to_metadata(pod("a", 1) | {"apiVersion": "v1", "kind": "Pod"})
     ]
 

@@ -1,4 +1,4 @@
-"""`argosy ui [FILE]`: serves the web UI (dashboard) for a running cluster or a recording."""
+"""`argosy dashboard [FILE]`: serves the web UI (dashboard) for a running cluster or a recording."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
-    """Add the `argosy ui` command to the CLI."""
-    app.command("ui")(serve_ui)
+    """Add the `argosy dashboard` command to the CLI."""
+    app.command("dashboard")(serve_ui)
 
 
 def serve_ui(

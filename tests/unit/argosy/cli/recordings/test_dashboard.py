@@ -1,4 +1,4 @@
-"""Test the arguments that `argosy ui` rejects. tests/page tests the running web UI."""
+"""Test the arguments that `argosy dashboard` rejects. tests/page tests the running web UI."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from argosy.cli.app import build_app
-from argosy.cli.recordings.ui import _open_browser
+from argosy.cli.recordings.dashboard import _open_browser
 from argosy.recording import file
 from tests.page.recordings import RecordingBuilder
 
@@ -25,7 +25,7 @@ def recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def ui(*arguments: str) -> None:
-    build_app(["ui"])(["ui", *arguments], standalone_mode=False)
+    build_app(["dashboard"])(["dashboard", *arguments], standalone_mode=False)
 
 
 @pytest.mark.parametrize(
