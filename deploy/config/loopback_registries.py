@@ -21,7 +21,7 @@ from urllib.parse import SplitResult, urlsplit
 from argosy.deploy.config import registry_passwords, toml
 from argosy.deploy.config.registry_hosts import DEFAULT_HOST_DIR, HOSTS_DIR
 from argosy.deploy.linux.files import write_private
-from argosy.deploy.spec.cluster import LOOPBACK, Mount
+from argosy.deploy.spec.cluster import LOOPBACK, ConfigError, Mount
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER, Layout
 from argosy.wire.loopback import is_loopback
 
@@ -60,7 +60,10 @@ def hosts_toml_by_registry(files: Mapping[str, str]) -> dict[str, str]:
 
 
 def read_mounted_hosts_files(mounts: Iterable[Mount]) -> dict[str, str]:
-    """Return each `hosts.toml` that is mounted into a node, as is usual with kind, by its path in the node."""
+    """Return each `hosts.toml` that is mounted into a node, as is usual with kind, by its path in the node.
+
+    Raises ConfigError if one is not in UTF-8.
+    """
     found = {}
     for mount in mounts:
         target = os.path.normpath(mount.target)
@@ -68,9 +71,19 @@ def read_mounted_hosts_files(mounts: Iterable[Mount]) -> dict[str, str]:
             continue
         for below in ("", "/hosts.toml", "/*/hosts.toml"):
             for path in glob.glob(glob.escape(mount.source) + below):
-                with contextlib.suppress(OSError, UnicodeDecodeError), open(path, encoding="utf-8-sig") as file:
-                    found[os.path.normpath(f"{target}/{os.path.relpath(path, mount.source)}")] = file.read()
+                with contextlib.suppress(OSError):  # The first pattern also matches a mounted directory.
+                    found[os.path.normpath(f"{target}/{os.path.relpath(path, mount.source)}")] = _read_hosts_file(
+                        path
+                    )
     return found
+
+
+def _read_hosts_file(path: str) -> str:
+    try:
+        with open(path, encoding="utf-8-sig") as file:
+            return file.read()
+    except UnicodeDecodeError:
+        raise ConfigError(f"{path} is not valid UTF-8, which containerd needs; convert it") from None
 
 
 def is_loopback_registry(registry: str) -> bool:

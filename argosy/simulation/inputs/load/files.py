@@ -126,10 +126,8 @@ def _decode(file: str, data: bytes) -> str:
         raise ScenarioError(f"{file} is Gatling's binary log; pass the tested server's access log or request rate")
     try:
         text = yaml_io.decode_text(data)
-    except yaml_io.YamlError:
-        # Only names can have other than ASCII, so a wrong guess of the code page cannot change a number.
-        encoding = "utf-16-le" if data[1:4:2] == b"\0\0" else "utf-16-be" if data[:4:2] == b"\0\0" else "cp1252"
-        text = data.decode(encoding, "replace")
+    except yaml_io.YamlError as error:
+        raise ScenarioError(f"{file}: {error}") from None
     if "\0" in text:
         raise ScenarioError(f"{file} is not text; pass CSV or a Prometheus range export")
     return text

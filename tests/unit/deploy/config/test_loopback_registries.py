@@ -11,7 +11,7 @@ import pytest
 from argosy.deploy.config import loopback_registries, registry_hosts
 from argosy.deploy.config.loopback_registries import LOOPBACK_HOSTS_DIR
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
-from argosy.deploy.spec.cluster import Mount
+from argosy.deploy.spec.cluster import ConfigError, Mount
 
 GATEWAY = "http://127.0.0.1:10270"
 KEY = {"Argosy-Registry-Key": "sesame"}
@@ -82,6 +82,12 @@ def test_mounted_hosts_toml_files_are_read(tmp_path: Path, below: str) -> None:
     assert loopback_registries.hosts_toml_by_registry(loopback_registries.read_mounted_hosts_files(mounts)) == {
         "localhost:5001": KINDS
     }
+
+
+def test_a_mounted_hosts_toml_in_another_encoding_is_rejected(tmp_path: Path) -> None:
+    (tmp_path / "hosts.toml").write_text(KINDS, encoding="utf-16")
+    with pytest.raises(ConfigError, match=r"hosts\.toml is not valid UTF-8"):
+        loopback_registries.read_mounted_hosts_files([Mount(str(tmp_path), f"{HOSTS_DIR}/localhost:5001")])
 
 
 def test_a_default_on_loopback_hides_no_other_registry() -> None:
