@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import difflib
-import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -15,8 +14,6 @@ from typing import Any
 from argosy.config_file.documents import ConfigFileError, Document, FieldPath, display_name
 
 MAX_ERRORS = 100
-_FORMERLY_TEXT = re.compile(r"[yYnN]|0[0-7]*+[89][0-9]*|0o[0-7]+|[0-9]+[eE][-+]?[0-9]+")
-"""Unquoted booleans and numbers that earlier releases read as strings. Text fields still accept them."""
 
 
 @dataclass(frozen=True)
@@ -304,11 +301,8 @@ def _number(kind: NumberType, value: Any) -> int | float:
 def _text(kind: StringType, value: Any, document: Document, path: FieldPath) -> str:
     if not isinstance(value, str):
         spelling = document.original_spelling(path, value) if isinstance(value, bool | int | float) else ""
-        if not _FORMERLY_TEXT.fullmatch(spelling):
-            hint = f'; write it in quotes: "{spelling}"' if spelling else ""
-            raise ValueError(f"expected a string, got {_describe_value(value)}{hint}")
-        value = spelling
-    assert isinstance(value, str)
+        hint = f'; write it in quotes: "{spelling}"' if spelling else ""
+        raise ValueError(f"expected a string, got {_describe_value(value)}{hint}")
     if kind.choices and value not in kind.choices:
         raise ValueError(f"{value!r}: must be {kind.name()}{suggest_name(value, kind.choices)}")
     if kind.check is not None:

@@ -6,7 +6,6 @@ msgspec would take the right-hand side for the field's default value. What a `Mo
 from __future__ import annotations
 
 import dataclasses
-import warnings
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -78,18 +77,16 @@ def declared_field(cls: type, name: str) -> Field | None:
     return next((each[name] for each in declared if name in each), None)
 
 
-def warn_about_non_field(value: object, where: str) -> None:
-    """Warn about a declaration that belongs to no field. It is no error, because released programs ran with it."""
+def reject_non_field(value: object, where: str) -> None:
+    """Raise TypeError for a declaration that belongs to no field."""
     advice = _UNSUPPORTED.get(type(value).__name__, "a field needs a type annotation")
-    warnings.warn(f"{where} has no effect: {advice}", stacklevel=3)
+    raise TypeError(f"{where} has no effect: {advice}")
 
 
-def warn_about_pydantic_config(name: str, namespace: dict[str, Any]) -> None:
-    """Warn if a `Model` has the settings of a pydantic model, which have no effect."""
+def reject_pydantic_config(name: str, namespace: dict[str, Any]) -> None:
+    """Raise TypeError if a `Model` has the settings of a pydantic model, which have no effect."""
     if isinstance(namespace.get("model_config"), dict) and "model_config" not in namespace.get("__annotations__", ()):
-        warnings.warn(
-            f"{name}: model_config has no effect in a Model; derive it from pydantic.BaseModel", stacklevel=3
-        )
+        raise TypeError(f"{name}: model_config has no effect in a Model; derive it from pydantic.BaseModel")
 
 
 def _parse_pydantic(info: Any, where: str) -> Declaration:

@@ -55,7 +55,7 @@ class ModelMeta(msgspec.StructMeta):
         rules: Sequence[Rule | str] = (),
         **options: Any,
     ) -> Any:
-        declarations.warn_about_pydantic_config(name, namespace)
+        declarations.reject_pydantic_config(name, namespace)
         own = {key: value for key, value in namespace.items() if not key.startswith("__")}
         declared = {
             key: declarations.parse(value, f"{name}.{key}")
@@ -73,7 +73,7 @@ class ModelMeta(msgspec.StructMeta):
             if key in created.__struct_fields__:
                 declarations.check_not_foreign(value, f"{name}.{key}")
             elif declarations.is_foreign(value) or (key in declared and not is_constant):
-                declarations.warn_about_non_field(value, f"{name}.{key}")
+                declarations.reject_non_field(value, f"{name}.{key}")
         # As in pydantic, a field that is declared again loses the constraints of its base.
         redeclared = dict.fromkeys((*own, *namespace.get("__annotations__", ())))
         created.__declared_fields__ = redeclared | {key: each.constraints for key, each in declared.items()}

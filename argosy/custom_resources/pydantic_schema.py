@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import warnings
 from collections.abc import Callable
 from typing import Any, Final, get_args
 
@@ -35,7 +34,7 @@ def structural_schema(model: Any, schema_of: Callable[[type], JsonObject]) -> Js
 
         def dataclass_schema(self, schema: Any) -> Any:
             for field in dataclasses.fields(schema["cls"]):
-                _check_markers(f"{schema['cls'].__name__}.{field.name}", [field.default], [field.type])
+                _check_markers(f"{schema['cls'].__name__}.{field.name}", field.default, field.type)
             return super().dataclass_schema(schema)
 
         def datetime_schema(self, schema: Any) -> Any:
@@ -55,17 +54,15 @@ def _check_fields(model: Any) -> None:
         where = f"{model.__name__}.{name}"
         if (field.validation_alias or name) != (field.serialization_alias or name):
             raise TypeError(f"{where}: a field has one name in a CRD; use alias= for both directions")
-        own = [marker for marker in field.metadata if isinstance(marker, Field | Rule)]
-        _check_markers(where, [field.default, *own], [field.annotation, *field.metadata])
+        _check_markers(where, field.default, field.annotation, *field.metadata)
 
 
-def _check_markers(where: str, rejected: list[object], tolerated: list[object]) -> None:
-    """Raise TypeError for a foreign marker in `rejected`. Only warn about one that released programs ran with."""
-    text = f"{where}: pydantic ignores argosy's markers, and msgspec's too; use pydantic.Field and json_schema_extra"
-    if any(map(_has_foreign_marker, rejected)):
-        raise TypeError(text)
-    if any(map(_has_foreign_marker, tolerated)):
-        warnings.warn(text, stacklevel=2)
+def _check_markers(where: str, *hints: object) -> None:
+    """Raise TypeError if a field's default, type or metadata has a marker that pydantic would ignore."""
+    if any(map(_has_foreign_marker, hints)):
+        raise TypeError(
+            f"{where}: pydantic ignores argosy's markers, and msgspec's too; use pydantic.Field and json_schema_extra"
+        )
 
 
 def _has_foreign_marker(hint: object) -> bool:

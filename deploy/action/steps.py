@@ -235,30 +235,16 @@ def install() -> Path:
     return wrapper
 
 
-def run_unless_too_old(*line: str | Path, problem: str) -> bool:
-    """Run a command that a pinned, earlier Argosy may lack, and return whether it succeeded. Raises StepError."""
-    try:
-        run(*line, problem=problem)
-    except StepError:
-        if not argosy_version():
-            raise
-        print(f"::warning::{problem} with Argosy {argosy_version()}")
-        return False
-    return True
-
-
-def install_kind(directory: Path) -> bool:
-    """Write the `kind` that runs Argosy, and return whether that worked. Raises StepError.
+def install_kind(directory: Path) -> None:
+    """Write the `kind` that runs Argosy. Raises StepError.
 
     Without Docker, no `docker` is written, because tools would then choose it over Podman.
     """
     flags = ["--sudo"] if os.geteuid() else []
     flags += [f"--kind-version={kind_version()}"] if kind_version() else []
     argosy = install_dir() / "environment" / "bin" / "argosy"
-    line: list[str | Path] = [argosy, "kind-shim", directory, *flags]
-    if shutil.which("docker") and run_unless_too_old(*line, "--docker", problem="`docker exec` cannot reach nodes"):
-        return True
-    return run_unless_too_old(*line, problem="`kind` cannot be installed")
+    flags += ["--docker"] if shutil.which("docker") else []
+    run(argosy, "kind-shim", directory, *flags, problem="`kind` cannot be installed")
 
 
 def kubectl_version() -> str:
@@ -298,9 +284,9 @@ def main() -> None:
     flags, name, kubectl = up_flags(), get_cluster_name(), kubectl_version()
     get_boolean_input("ignore_failed_clean")
     if get_input("strict_version").lower() == "false":
-        os.environ["ARGOSY_STRICT_VERSION"] = "0"  # A pinned earlier release would reject --no-strict-version.
+        os.environ["ARGOSY_STRICT_VERSION"] = "0"
     is_install_only, argosy = get_boolean_input("install_only"), install()
-    has_kind = install_kind(argosy.parent)
+    install_kind(argosy.parent)
     for each in filter(get_input, INPUTS_WITHOUT_EFFECT):
         print(f"Note: {each} has no effect: {INPUTS_WITHOUT_EFFECT[each]}.")
     if kind_version() and not (get_input("node_image") or get_input("kubernetes_version")):
@@ -316,11 +302,9 @@ def main() -> None:
     if os.environ.get(NETWORK_VARIABLE, "") not in ("", "kind"):
         print(f"::warning::{NETWORK_VARIABLE} is ignored, because clusters share the network kind")
     start_cluster(argosy, "up", *cluster_flags(), *flags)
-    context = name if name == "argosy" else f"argosy-{name}"
     export = (argosy.with_name("kind"), "export", "kubeconfig", "--adopt")
-    if has_kind and run_unless_too_old(*export, *cluster_flags(), problem="kind's context cannot be added"):
-        context = f"kind-{name}"
-    append_to_runner_file("GITHUB_OUTPUT", f"context={context}")
+    run(*export, *cluster_flags(), problem="kind's context cannot be added")
+    append_to_runner_file("GITHUB_OUTPUT", f"context=kind-{name}")
     if get_boolean_input("registry"):
         publish_registry()
 

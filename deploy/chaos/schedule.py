@@ -1,13 +1,11 @@
 """Generates a random schedule of faults, deterministic for a given seed, cluster and options.
 
 By default the cluster can always recover: a majority of etcd members, one API server and half of the nodes are
-untouched at any time. `plan_application_schedule` plans the faults of `argosy chaos test --schedule 1` instead, which
-hit one application, one at a time. Replay commands rely on it, so its faults for a seed must never change.
+untouched at any time.
 """
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
@@ -39,24 +37,12 @@ SCHEDULABLE_KINDS: Final = (
 DEFAULT_KINDS: Final = tuple(kind for kind in SCHEDULABLE_KINDS if kind != "fill-disk")
 """The default kinds. `fill-disk` is left out because etcd rejects all writes while one member's disk is full."""
 
-DEFAULT_APPLICATION_KINDS: Final = ("partition", "power-cut", "kill", "pause")
-APPLICATION_KINDS: Final = (*DEFAULT_APPLICATION_KINDS, "skew-clock", "corrupt")
-"""The kinds of fault on an application, in the order of the first round. A later one may prevent recovery."""
 WRITER, ANY_POD, ALL_PODS = "writer", "any", "all"
 """The targets of faults on an application. The pods are chosen at injection, with the fault's `pick` setting."""
 FAILOVER_S: Final = 45.0
 """Longer than the default failure detection of Patroni and Redis Sentinel, which is 30 s, and an election."""
 WARM_UP_S: Final = 5.0
 MIN_APPLICATION_DURATION_S: Final = 5.0
-_APPLICATION_TIMES_S: Final = {
-    "partition": (FAILOVER_S, 15.0),
-    "power-cut": (2.0, 25.0),
-    "kill": (0.0, 12.0),
-    "pause": (10.0, 8.0),
-    "skew-clock": (15.0, 8.0),
-    "corrupt": (0.0, 20.0),
-}
-"""How long each kind lasts, and how long the application is then left alone."""
 SINGLE_POD_PARTITION_S: Final = (10.0, 35.0)
 """One pod has nothing to fail over to. The wait lets the kernel write back what the pod created when it started, so
 that the first power cut takes recent writes, and not the files without which nothing can be read.
@@ -153,41 +139,6 @@ def plan_schedule(seed: int, components: Sequence[Component], options: ScheduleO
             "choose other --kinds, exclude less, or pass --allow-quorum-loss"
         )
     return sorted(state.steps, key=lambda step: step.at_s)
-
-
-def plan_application_schedule(seed: int, kinds: Sequence[str], duration_s: float, pods: int) -> list[Step]:
-    """Return faults for an application of so many pods, in rounds that have each kind once. Raises FaultError.
-
-    The first two rounds partition the pod that takes writes and cut the power of all pods, because that is what
-    loses data. Later ones choose at random. All times shrink if the first round would not fit.
-    """
-    if unknown := [kind for kind in kinds if kind not in APPLICATION_KINDS] or ([] if kinds else ["''"]):
-        raise FaultError(f"--kinds {unknown[0]}: unknown fault kind; valid kinds: {', '.join(APPLICATION_KINDS)}")
-    if duration_s < MIN_APPLICATION_DURATION_S:
-        raise FaultError(f"--duration {duration_s:g}s: must be at least {MIN_APPLICATION_DURATION_S:g}s")
-    times_s = _APPLICATION_TIMES_S | ({"partition": SINGLE_POD_PARTITION_S} if pods == 1 else {})
-    chosen = [kind for kind in APPLICATION_KINDS if kind in kinds]
-    scale = min(1.0, duration_s / (WARM_UP_S + sum(sum(times_s[kind]) for kind in chosen)))
-    rng, at_s, steps = SeededRng(f"chaos-test-{seed}"), WARM_UP_S * scale, list[Step]()
-    for number in range(math.ceil(duration_s)):
-        for kind in sorted(chosen, key=lambda _: rng.random()) if number else chosen:
-            for_s, quiet_s = (time_s * scale for time_s in times_s[kind])
-            if number and at_s + for_s + quiet_s > duration_s:
-                return steps
-            fault = Fault(kind, (_choose_pods(rng, kind, number),), {"pick": rng.randrange(1000)})
-            steps.append(Step(round(at_s, 1), round(for_s, 1), fault))
-            at_s += for_s + quiet_s
-    return steps
-
-
-def _choose_pods(rng: Rng, kind: str, round_number: int) -> str:
-    if kind == "corrupt":  # No application can repair the same damage to all of its copies.
-        return ANY_POD
-    if kind == "power-cut" and round_number < 2:
-        return ALL_PODS
-    if round_number < (2 if kind == "partition" else 1):
-        return WRITER
-    return rng.choice((WRITER, ANY_POD, ALL_PODS) if kind in ("kill", "power-cut") else (WRITER, ANY_POD))
 
 
 def _draw_step(rng: Rng, usable: Sequence[Component], state: _PlanState) -> Step | None:

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from argosy import versions
 from argosy.config_file.documents import FieldPath
 from argosy.config_file.schema import ValidationReport
-from argosy.versions.released import was_accepted_in_files
+from argosy.versions.fixed_gates import already_holds
 
 CATCH_ALL_GATES: Final = ("AllAlpha", "AllBeta")
 _PLUGINS: Final = """
@@ -63,7 +63,7 @@ def merge_gates(report: ValidationReport, lists: Iterable[SettingList], version:
 
 
 def _report_gate(report: ValidationReport, path: FieldPath, name: str, is_on: bool, why: str) -> None:
-    if was_accepted_in_files(name, is_on):
+    if already_holds(name, is_on):
         report.add_note(path, f"{name} is ignored: {why}")
     else:
         report.add_unsupported(path, why)
@@ -94,7 +94,6 @@ def check_runtime_config(report: ValidationReport, lists: Iterable[SettingList],
         if reasons := [why for name, _, wanted in entries if (why := runtime_config_problem(name, wanted, version))]:
             report.add_unsupported(path, "; ".join(reasons))
         for name, _, wanted in entries:
-            # Earlier releases accepted these, so they are not rejected.
             if name in (("api/all", "api/beta", "api/alpha") if _enables_api(wanted) else ("api/all", "api/ga")):
                 report.add_note(path, f"{name} is ignored: Argosy serves its stable APIs, and no alpha or beta ones")
 

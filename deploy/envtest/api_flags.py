@@ -10,7 +10,7 @@ from typing import Final
 
 from argosy import versions
 from argosy.deploy.envtest.command_line import FlagSet, FlagSpec, UsageError
-from argosy.versions.released import was_accepted_by_envtest
+from argosy.versions.fixed_gates import already_holds
 
 PROGRAM: Final = "kube-apiserver"
 
@@ -158,10 +158,10 @@ def read_features(flags: FlagSet) -> versions.FeatureSet:
 
 
 def _drop_ignored_gates(gates: list[str]) -> list[str]:
-    """Return the settings without those that are accepted only for compatibility, and warn about those."""
+    """Return the settings without those that cannot be switched but already hold, and warn about those."""
     kept = []
     for name, is_on in versions.parse_gates(gates).items():
-        if (why := versions.gate_problem(name, is_on)) and was_accepted_by_envtest(name, is_on):
+        if (why := versions.gate_problem(name, is_on)) and already_holds(name, is_on):
             print(f"{PROGRAM}: {name} is ignored: {why}", file=sys.stderr)
         else:
             kept.append(f"{name}={is_on}")

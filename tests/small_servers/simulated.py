@@ -22,7 +22,7 @@ from argosy.deploy.chaos.verdict.changes.guard import Writes
 from argosy.deploy.chaos.verdict.changes.runner import Outcome
 from argosy.deploy.chaos.verdict.injection.faults import SKEWS_S, ActiveFault
 from argosy.deploy.chaos.verdict.injection.victims import Victims
-from argosy.deploy.chaos.verdict.options import ChaosTestOptions
+from argosy.deploy.chaos.verdict.options import SCHEDULE, ChaosTestOptions
 from argosy.deploy.chaos.verdict.result import ChaosTestResult
 from argosy.deploy.chaos.verdict.testbed import Testbed
 from argosy.deploy.chaos.verdict.traffic.address_guard import AddressGuard
@@ -284,7 +284,7 @@ def run_test(server: type[Server], seed: int, **changes: object) -> ChaosTestRes
     options = ChaosTestOptions(
         list_targets(server), "memory", **{"rate": RATE, **choose_options(server, seed), **changes}
     )
-    result = ChaosTestResult(" ".join(options.targets), "memory", seed, "", schedule=options.schedule_number)
+    result = ChaosTestResult(" ".join(options.targets), "memory", seed, "", schedule=SCHEDULE)
     with contextlib.closing(VirtualLoop()) as loop, mock.patch.object(RealClock, "monotonic", loop.time):
         cluster = Cluster(loop, server, seed)
 

@@ -73,9 +73,7 @@ class Options:
     seed: Annotated[int | None, typer.Option(help="Seed of the schedule. The default is random.")] = None
     schedule: Annotated[
         int | None,
-        typer.Option(
-            help="How a seed becomes faults: 2, or 1 as in release 0.6.0, which is the default with --only."
-        ),
+        typer.Option(help="How a seed becomes faults. Replay commands pass 2, the only value."),
     ] = None
     kinds: Annotated[
         str | None,

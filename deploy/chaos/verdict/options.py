@@ -11,7 +11,7 @@ from typing import Final
 
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos.fault import FaultError
-from argosy.deploy.chaos.schedule import APPLICATION_KINDS, DEFAULT_APPLICATION_KINDS, MIN_APPLICATION_DURATION_S
+from argosy.deploy.chaos.schedule import MIN_APPLICATION_DURATION_S
 from argosy.deploy.chaos.verdict.changes import names
 from argosy.deploy.chaos.verdict.changes.commands import StepSource, format_step
 from argosy.deploy.chaos.verdict.injection.kinds import DEFAULT_KINDS, KINDS
@@ -22,7 +22,8 @@ from argosy.objects import selectors
 
 MAX_OPERATIONS: Final = 1_000_000
 MAX_CLIENTS: Final = 100
-LATEST_SCHEDULE: Final = 2
+SCHEDULE: Final = 2
+"""The number of the way in which a seed becomes faults. Replay commands name it."""
 NO_FAULTS: Final = ("none",)
 """The `kinds` of a test without faults."""
 
@@ -38,7 +39,7 @@ class ChaosTestOptions:
     duration_s: float = 300.0
     seed: int | None = None
     kinds: Sequence[str] | None = None
-    """None stands for the schedule's default."""
+    """None stands for the default kinds."""
     only: Sequence[int] = ()
     corrupt_path: str = ""
     clients: int = 0
@@ -72,15 +73,9 @@ class ChaosTestOptions:
         self.check_as = self.check_as and parse_level(self.check_as, "--check-as")
 
     @property
-    def schedule_number(self) -> int:
-        """The schedule in use. Fault numbers without a schedule come from a command that 0.6.0 printed."""
-        return self.schedule if self.schedule is not None else 1 if self.only else LATEST_SCHEDULE
-
-    @property
     def fault_kinds(self) -> tuple[str, ...]:
         """The chosen kinds of fault, or else the schedule's default ones."""
-        usual = DEFAULT_APPLICATION_KINDS if self.schedule_number == 1 else DEFAULT_KINDS
-        chosen = usual if self.kinds is None else () if self.kinds == NO_FAULTS else self.kinds
+        chosen = DEFAULT_KINDS if self.kinds is None else () if self.kinds == NO_FAULTS else self.kinds
         return names.expand_kinds(chosen, has_steps=bool(self.steps))
 
     def without_faults(self) -> ChaosTestOptions:
@@ -137,24 +132,20 @@ class ChaosTestOptions:
             raise FaultError("name the step to run, as in --step 'helm upgrade db ./chart'")
         if self.operator and names.KILL_OPERATOR not in kinds:
             raise FaultError(f"--operator has no effect without --kinds {names.KILL_OPERATOR} or {names.MAINTENANCE}")
-        if self.overlap and self.schedule_number == 1:
-            raise FaultError(f"--overlap: schedule 1 does not have it; pass --schedule {LATEST_SCHEDULE}")
         if self.max_downtime_s is not None and not 0 <= self.max_downtime_s < math.inf:
             raise FaultError(f"--max-downtime {self.max_downtime_s:g}s: must not be negative")
         if self.max_downtime_s is not None and not set(kinds) & set(names.PLANNED_KINDS):
             raise FaultError(f"--max-downtime applies only to the kinds {', '.join(names.PLANNED_KINDS)}; choose one")
 
     def _validate_faults(self) -> None:
-        if self.schedule_number not in (1, LATEST_SCHEDULE):
-            raise FaultError(f"--schedule {self.schedule}: must be 1 or {LATEST_SCHEDULE}")
+        if self.schedule not in (None, SCHEDULE):
+            raise FaultError(f"--schedule {self.schedule}: there is only schedule {SCHEDULE}; leave the flag out")
         if self.kinds and "none" in self.kinds and (self.only or self.kinds != NO_FAULTS):
             raise FaultError("--kinds none: it cannot be used with other kinds or with --only")
         for kind in self.fault_kinds or (() if self.kinds else ("''",)):
             if kind not in KINDS:
                 valid = ", ".join([*KINDS, names.MAINTENANCE, *NO_FAULTS])
                 raise FaultError(f"--kinds {kind}: unknown fault kind; valid kinds: {valid}")
-            if self.schedule_number == 1 and kind not in APPLICATION_KINDS:
-                raise FaultError(f"--kinds {kind}: schedule 1 does not have it; pass --schedule {LATEST_SCHEDULE}")
         if self.duration_s < MIN_APPLICATION_DURATION_S:
             raise FaultError(f"--duration {self.duration_s:g}s: must be at least {MIN_APPLICATION_DURATION_S:g}s")
 
@@ -163,7 +154,7 @@ def build_replay_command(cluster: str, options: ChaosTestOptions) -> str:
     """Return the shell command that runs the same faults again. It has no password."""
     workload, usual = remove_password(options.workload), ChaosTestOptions((), "")
     words = ["argosy", "chaos", "test", *options.targets, "--workload", workload, "--seed", str(options.seed)]
-    words += ["--schedule", str(options.schedule_number)]
+    words += ["--schedule", str(SCHEDULE)]
     for flag, name in _REPLAYED.items():
         value = getattr(options, name)
         if value is True:

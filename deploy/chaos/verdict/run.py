@@ -38,7 +38,7 @@ from argosy.deploy.chaos.verdict.injection.plan import (
 from argosy.deploy.chaos.verdict.isolation import adapt_workload
 from argosy.deploy.chaos.verdict.judging import coverage
 from argosy.deploy.chaos.verdict.judging.preflight import START_TIMEOUT_S
-from argosy.deploy.chaos.verdict.options import ChaosTestOptions, build_replay_command
+from argosy.deploy.chaos.verdict.options import SCHEDULE, ChaosTestOptions, build_replay_command
 from argosy.deploy.chaos.verdict.result import ChaosTestResult
 from argosy.deploy.chaos.verdict.shrink import shrink_faults
 from argosy.deploy.chaos.verdict.testbed import Interrupt, Testbed
@@ -97,7 +97,7 @@ def run_test(cluster: str, options: ChaosTestOptions, say: Callable[[str], None]
 
 def _new_result(options: ChaosTestOptions) -> ChaosTestResult:
     target, workload, run_id = " ".join(options.targets), remove_password(options.workload), real_host().rng.token(4)
-    return ChaosTestResult(target, workload, options.seed or 0, "", id=run_id.hex(), schedule=options.schedule_number)
+    return ChaosTestResult(target, workload, options.seed or 0, "", id=run_id.hex(), schedule=SCHEDULE)
 
 
 def _test(cluster: str, bed: Testbed, chaos: Chaos, result: ChaosTestResult) -> None:
@@ -127,7 +127,7 @@ def _test(cluster: str, bed: Testbed, chaos: Chaos, result: ChaosTestResult) -> 
         if result.needs_no_fault:
             result.replay = build_replay_command(cluster, options.without_faults())
         elif 0 < len(result.shrunk) < len(result.faults):
-            shrunk = replace(options, only=result.shrunk, schedule=options.schedule_number)
+            shrunk = replace(options, only=result.shrunk)
             result.replay = build_replay_command(cluster, shrunk)
 
 
@@ -140,8 +140,6 @@ def _plan(bed: Testbed, chaos: Chaos, result: ChaosTestResult) -> tuple[list[Ste
     if not options.fault_kinds:
         result.is_without_faults = True
         result.warn("there are no faults, so this does not show that writes survive any")
-    if options.only and options.schedule is None:
-        result.warn("--only without --schedule uses the faults of release 0.6.0; pass --schedule 1 or 2")
 
     def list_irreplaceable() -> list[int]:
         return [i for i, own in enumerate(pods) if not any(is_replaceable(pod, application, i) for pod in own)]

@@ -1,7 +1,6 @@
 """Plans the faults of `argosy chaos test` from its seed. This is pure, and the pods are chosen at injection.
 
-Printed replay commands name their schedule, so a released one must keep its faults for every seed. Schedule 1 is
-`plan_application_schedule`, and schedule 2 is here.
+Printed replay commands name their schedule, so a released one must keep its faults for every seed.
 """
 
 from __future__ import annotations
@@ -11,7 +10,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from argosy.deploy.chaos import schedule
 from argosy.deploy.chaos.fault import Fault
 from argosy.deploy.chaos.schedule import ALL_PODS, SINGLE_POD_PARTITION_S, WARM_UP_S, WRITER, Step
 from argosy.deploy.chaos.verdict.changes import names
@@ -31,14 +29,12 @@ def plan_faults(
 ) -> list[Step]:
     """Return the faults for targets with these pods. All times shrink if the first round would not fit.
 
-    In schedule 2, each round hits every target with every kind. A step's settings are its `round`, the index of its
+    Each round hits every target with every kind. A step's settings are its `round`, the index of its
     `target` unless it hits all, and `pick`, which chooses among equal pods.
     """
     seed, duration_s, count = options.seed or 0, options.duration_s, len(set[str]().union(*pods))
     if not options.fault_kinds:
         return []
-    if options.schedule_number == 1:
-        return schedule.plan_application_schedule(seed, options.fault_kinds, duration_s, count)
     kinds = [kind for kind in KINDS.values() if kind.name in options.fault_kinds]
     times_s = {kind.name: (kind.for_s, kind.quiet_s) for kind in kinds}
     times_s |= {"partition": SINGLE_POD_PARTITION_S} if count == 1 else {}

@@ -91,7 +91,7 @@ def judge_coverage(
             if is_partial:
                 result.warn(f"{text}, which --only left out")
             else:
-                result.doubts.append(text + ("; pass --schedule 2, which hits every target" * (result.schedule == 1)))
+                result.doubts.append(text)
     if result.spared:
         # Only these kinds go on to other pods in later rounds.
         rotates = any(ANY_POD in KINDS[fault.kind].later for fault in result.faults if fault.counts)

@@ -87,5 +87,5 @@ class Preflight:
 
 
 def _ignores_keys(found: FinalRead) -> bool:
-    """Return whether every key returned the same values. Release 0.6.0 had one key, so a file could ignore it."""
+    """Return whether every key returned the same values. A workload file may ignore its key by mistake."""
     return any(len({frozenset(values) for values in keys.values()}) == 1 for keys in found.by_key.values())

@@ -39,8 +39,6 @@ _PARAMETERS: Final = {
     "leader": ("connection",),
     "transact": ("connection", "key", "steps", "isolation"),
 }
-_ADDED_LATER: Final = ("drain", "leader", "transact", "delete")
-"""A file that was written for an earlier release may use these names for something else."""
 _threads = threading.BoundedSemaphore(MAX_THREADS)
 
 
@@ -54,7 +52,7 @@ def load_workload(path: str, address: Address) -> Workload:
             is_needed = False
         if name not in usable and (is_needed or hasattr(module, name)):
             signature = f"{name}({', '.join(parameters)})"
-            if name not in _ADDED_LATER:
+            if name != "delete":  # A file may well have a helper of that name.
                 other = ", or drain(connection, key) for a queue" if name == "read" else ""
                 if name == "write" and hasattr(module, "transact"):
                     other = f", or transact({', '.join(_PARAMETERS['transact'])}) for --isolation"
@@ -97,7 +95,7 @@ def _has_function(module: ModuleType, name: str) -> bool:
         return False
     if name != "delete":
         return True
-    # A helper of an earlier file, such as `delete(server, path, token)`, must not be called with a key and a value.
+    # A helper, such as `delete(server, path, token)`, must not be called with a key and a value.
     of_write = list(inspect.signature(module.write).parameters)[2:3] if _has_function(module, "write") else []
     third = list(signature.parameters.values())[2:3]
     return any(each.name in ("value", *of_write) and each.default is each.empty for each in third)

@@ -76,6 +76,7 @@ def test_a_declaration_that_would_have_no_effect_is_rejected(value: object, base
         (dataclasses.make_dataclass("Part", [("a", int, Field(ge=0))]), ...),
         (int, Field(ge=0)),
         (int, msgspec.field(default=1)),
+        (list[Annotated[int, Field(ge=0)]], ...),
     ],
 )
 def test_a_pydantic_model_rejects_markers_that_it_would_ignore(field: tuple) -> None:
@@ -83,12 +84,12 @@ def test_a_pydantic_model_rejects_markers_that_it_would_ignore(field: tuple) -> 
         schema_of(pydantic.create_model("Part", a=field))
 
 
-def test_only_a_constant_needs_no_annotation_and_pydantics_settings_are_reported() -> None:
-    with pytest.warns(UserWarning, match="model_config has no effect"):
+def test_only_a_constant_needs_no_annotation_and_pydantics_settings_are_rejected() -> None:
+    with pytest.raises(TypeError, match="model_config has no effect"):
+        type(Model)("Strict", (Model,), {"model_config": pydantic.ConfigDict(extra="forbid")})
 
-        class Limits(Model):
-            model_config = pydantic.ConfigDict(extra="forbid")
-            POSITIVE = Field(gt=0)
+    class Limits(Model):
+        POSITIVE = Field(gt=0)
 
     assert (Limits.POSITIVE.gt, Limits.__struct_fields__) == (0, ())
 
@@ -96,16 +97,9 @@ def test_only_a_constant_needs_no_annotation_and_pydantics_settings_are_reported
 @pytest.mark.parametrize(
     "value", [Field(gt=0), pydantic.PrivateAttr(), pydantic.field_validator("a")(lambda _cls, value: value)]
 )
-def test_a_declaration_that_released_programs_ran_with_only_warns(value: object) -> None:
-    with pytest.warns(UserWarning, match=r"^Holder\.other has no effect: "):
-        cls = type(Model)("Holder", (Model,), {"__annotations__": {"a": int}, "other": value})
-    assert cls(a=1).to_dict() == {"a": 1}
-
-
-def test_a_marker_inside_a_pydantic_fields_type_only_warns() -> None:
-    part = pydantic.create_model("Part", a=(list[Annotated[int, Field(ge=0)]], ...))
-    with pytest.warns(UserWarning, match=r"^Part\.a: pydantic ignores"):
-        assert schema_of(part)["properties"]["a"] == {"type": "array", "items": {"type": "integer"}}
+def test_a_declaration_that_belongs_to_no_field_is_rejected(value: object) -> None:
+    with pytest.raises(TypeError, match=r"^Holder\.other has no effect: "):
+        type(Model)("Holder", (Model,), {"__annotations__": {"a": int}, "other": value})
 
 
 def test_the_dataclass_decorator_is_rejected() -> None:

@@ -135,14 +135,6 @@ def test_docker_is_wrapped_where_it_is_installed(tmp_path: Path) -> None:
     assert [call[-1] for call in calls if call[0] == "kind-shim"] == ["--docker"]
 
 
-def test_a_pinned_argosy_without_the_shim_keeps_its_context(tmp_path: Path) -> None:
-    job = build_job(tmp_path, version="v0.3.0")
-    (job.temp / "argosy").rename(job.temp / "argosy@v0.3.0")
-    job.variables["FAILS"] = "kind-shim"
-    assert job.action("main").returncode == 0
-    assert job.lines("GITHUB_OUTPUT") == ["context=argosy-chart-testing"]
-
-
 def test_a_cluster_that_does_not_start_is_exported_and_removed(tmp_path: Path) -> None:
     job = build_job(tmp_path)
     job.variables["FAILS"] = "up"

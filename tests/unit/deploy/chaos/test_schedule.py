@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
-
 import pytest
 
 from argosy.deploy.chaos import schedule
@@ -86,19 +84,3 @@ def test_unknown_fault_kind_and_short_duration_are_rejected() -> None:
         schedule.plan_schedule(1, components(), ScheduleOptions(60, kinds=("flood",)))
     with pytest.raises(FaultError, match="at least 2 s"):
         schedule.plan_schedule(1, components(), ScheduleOptions(0))
-
-
-@pytest.mark.parametrize("seed", range(20))
-def test_five_minutes_isolate_the_writer_and_cut_all_power_twice(seed: int) -> None:
-    steps = schedule.plan_application_schedule(seed, schedule.DEFAULT_APPLICATION_KINDS, 300, pods=3)
-    faults = [(step.fault.kind, *step.fault.targets, step.for_s) for step in steps]
-    assert faults.count(("partition", "writer", 45)) >= 2 and faults.count(("power-cut", "all", 2)) >= 2
-    assert all(first.end_s < second.at_s for first, second in itertools.pairwise(steps)) and steps[-1].end_s < 300
-    assert steps == schedule.plan_application_schedule(seed, schedule.DEFAULT_APPLICATION_KINDS[::-1], 300, pods=3)
-
-
-def test_a_short_test_still_has_every_kind() -> None:
-    steps = schedule.plan_application_schedule(1, schedule.APPLICATION_KINDS, 10, pods=3)
-    assert [step.fault.kind for step in steps] == list(schedule.APPLICATION_KINDS) and steps[-1].end_s < 10
-    with pytest.raises(FaultError, match="--kinds loss: unknown fault kind; valid kinds: partition"):
-        schedule.plan_application_schedule(1, ["loss"], 10, pods=3)

@@ -79,7 +79,7 @@ nodes:
 - {name: front, cpus: 2, memory: 2Gi, disk: 1Gi, labels: {a: b}, taints: ["k=v:NoSchedule"]}
 - {count: 2}
 nodeGroups:
-- {name: burst, min: 0, max: 3, cpus: 1, memory: 1Gi, labels: {x: y}, taints: ["k=v:NoExecute"]}
+- {name: burst, min: 0, max: 3, cpus: 1, memory: 1Gi, labels: {x: "y"}, taints: ["k=v:NoExecute"]}
 flags: {apiserver: [--log-level=debug]}
 etcd: {servers: [http://10.0.0.1:2379, http://10.0.0.2:2379]}
 faults: [{kind: delay, targets: [front], for_s: 10, settings: {delay_ms: 5}}]

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import ipaddress
 
-from argosy.deploy.chaos.schedule import DEFAULT_APPLICATION_KINDS, plan_application_schedule
 from argosy.deploy.chaos.verdict.injection.faults import list_all_except
-from argosy.deploy.chaos.verdict.injection.plan import select_steps
+from argosy.deploy.chaos.verdict.injection.plan import plan_faults, select_steps
 from argosy.deploy.chaos.verdict.options import ChaosTestOptions, build_replay_command
 
 
@@ -16,14 +15,14 @@ def test_the_replay_command_has_every_setting_but_the_password() -> None:
         only=[2, 5], rate=20.0, linearizable=True, shrink_s=60,
     )  # fmt: skip
     assert build_replay_command("other", options) == (
-        "argosy chaos test 'app in (a,b)' --workload postgres://app@db/shop --seed 0 --schedule 1 --namespace shop "
+        "argosy chaos test 'app in (a,b)' --workload postgres://app@db/shop --seed 0 --schedule 2 --namespace shop "
         "--duration 7.5s --kinds kill,power-cut --only 2,5 --rate 20 --linearizable --name other"
         "  # with the password in $ARGOSY_WORKLOAD_PASSWORD"
     )
 
 
 def test_chosen_steps_keep_their_numbers_and_move_up() -> None:
-    plan = plan_application_schedule(1, DEFAULT_APPLICATION_KINDS, 300, 3)
+    plan = plan_faults(ChaosTestOptions(["db"], "", seed=1), [["db-0", "db-1", "db-2"]])
     assert list(select_steps(plan, ()).values()) == plan
     steps = select_steps(plan, (2, 4))
     assert [(number, step.at_s, step.fault) for number, step in steps.items()] == [

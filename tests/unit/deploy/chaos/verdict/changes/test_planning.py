@@ -64,7 +64,7 @@ def test_the_replay_has_the_steps_without_their_passwords() -> None:
         ({"operator": "deployment/x"}, "no effect without --kinds kill-operator"),
         ({"max_downtime_s": 5}, "applies only to the kinds"),
         ({"max_downtime_s": -1, "kinds": "drain"}, "must not be negative"),
-        ({"overlap": True, "schedule": 1}, "schedule 1 does not have it"),
+        ({"schedule": 1}, "is only schedule 2"),
     ],
 )
 def test_an_option_without_effect_is_rejected(settings: dict, message: str) -> None:

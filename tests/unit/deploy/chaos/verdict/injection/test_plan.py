@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import hashlib
-import itertools
 from types import SimpleNamespace
 
 import pytest
 
-from argosy.deploy.chaos.fault import FaultError
-from argosy.deploy.chaos.schedule import APPLICATION_KINDS, Step
+from argosy.deploy.chaos.schedule import Step
 from argosy.deploy.chaos.verdict.injection.kinds import DEFAULT_KINDS
 from argosy.deploy.chaos.verdict.injection.plan import count_first_round, plan_faults
 from argosy.deploy.chaos.verdict.injection.victims import Leaders, choose_victims
@@ -49,17 +46,6 @@ def list_victims(steps: list[Step], targets: list[list[str]], leaders: Leaders) 
     return [fault.pods for fault in faults]
 
 
-def test_schedule_1_has_exactly_the_faults_of_0_6_0() -> None:
-    """The digest is that of the plans which the code of 0.6.0 made."""
-    choices = itertools.product(range(50), (None, APPLICATION_KINDS, "kill,corrupt"), (20, 300, 900), (DB[:1], DB))
-    plans = [
-        flatten(plan(pods, seed=seed, kinds=kinds, duration_s=duration_s, schedule=1))
-        for seed, kinds, duration_s, pods in choices
-    ]
-    digest = hashlib.sha256(repr(plans).encode()).hexdigest()
-    assert digest == "a3a3cb160ba472e6f4774c29c61644d0703ccb5dccbb912b4f6db4a0bb0c9333"
-
-
 def test_schedule_2_keeps_its_faults_for_a_seed() -> None:
     assert flatten(plan(DB, seed=1)) == [
         (5, 45, "partition", "writer", 832),
@@ -76,10 +62,8 @@ def test_schedule_2_keeps_its_faults_for_a_seed() -> None:
     ]
 
 
-def test_only_without_a_schedule_means_that_of_0_6_0() -> None:
-    assert plan(DB, seed=1, only=[2]) == plan(DB, seed=1, schedule=1) != plan(DB, seed=1, only=[2], schedule=2)
-    with pytest.raises(FaultError, match="--kinds delete: schedule 1 does not have it"):
-        ChaosTestOptions(["db"], "", kinds="delete", only=[1]).validate()
+def test_only_chooses_among_the_faults_that_the_seed_gives_without_it() -> None:
+    assert plan(DB, seed=1, only=[2]) == plan(DB, seed=1) == plan(DB, seed=1, only=[2], schedule=2)
 
 
 @pytest.mark.parametrize("duration_s", [5, 20, 300, 3600])

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.verdict.evidence import render_history
 from argosy.deploy.chaos.verdict.judging import checks, final_read, replicas
 from argosy.deploy.chaos.verdict.traffic.keys import MIN_KEYS
@@ -101,7 +102,7 @@ def test_a_pod_that_only_the_next_fault_would_make_ready_fails(application: Appl
         ("def delete(server, key, value): ...\nALLOW_DUPLICATES = True", False),
     ],
 )
-def test_an_older_files_helper_is_not_taken_for_delete(
+def test_a_helper_is_not_taken_for_delete(
     application: Application, tmp_path: Path, source: str, deletes: bool
 ) -> None:
     load(application, tmp_path, READ + source)
@@ -205,12 +206,10 @@ def test_a_selector_can_name_the_leader(application: Application) -> None:
     assert application.victims == ["db-0"]
 
 
-def test_an_older_files_own_names_are_not_taken_for_the_new_functions(
-    application: Application, tmp_path: Path
-) -> None:
-    load(application, tmp_path, READ + "leader = None\ndef drain(): ...")
-    assert not application.workload.has_leader and not application.workload.has_drain
-    assert len(application.workload.warnings) == 2
+@pytest.mark.parametrize("text", ["leader = None", "def drain(): ..."])
+def test_a_function_with_other_parameters_is_rejected(application: Application, tmp_path: Path, text: str) -> None:
+    with pytest.raises(FaultError, match=r"it must define (leader|drain)\(connection"):
+        load(application, tmp_path, READ + text)
 
 
 def test_a_fault_that_misses_a_volume_does_not_count(application: Application) -> None:

@@ -1,15 +1,15 @@
-"""The feature gate settings that release 0.4.0 accepted without acting on them.
+"""The features that Argosy has whatever their gates say.
 
-Files and test suites that have one must still start, so it gets a note where it would otherwise be rejected.
+A gate that Argosy cannot switch gets a note instead of an error if it asks for what already holds.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-_ON_IN_FILES: Final = """
+_ALWAYS_ON: Final = """
 AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors AuthorizeWithSelectors CPUManager
-CPUManagerPolicyBetaOptions CPUManagerPolicyOptions CRDValidationRatcheting ContainerRestartRules ContainerStopSignals
+CPUManagerPolicyBetaOptions CPUManagerPolicyOptions CRDValidationRatcheting ContainerRestartRules
 CustomResourceFieldSelectors DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints
 DRAExtendedResource DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus
 DRAResourceClaimGranularStatusAuthorization DRASchedulerFilterTimeout DevicePluginCDIDevices DevicePlugins
@@ -27,22 +27,8 @@ SidecarContainers StatefulSetAutoDeletePVC StatefulSetStartOrdinal SupplementalG
 TopologyManagerPolicyBetaOptions TopologyManagerPolicyOptions UserNamespacesSupport ValidatingAdmissionPolicy
 WatchList
 """
-_OFF_IN_ENVTEST: Final = """
-APIServingWithRoutine AllAlpha AllowUnsafeMalformedObjectDeletion CBORServingAndStorage CPUManagerPolicyAlphaOptions
-CSIVolumeHealth ClusterTrustBundle ClusterTrustBundleProjection ContainerStopSignals CoordinatedLeaderElection
-CrossNamespaceVolumeDataSource DRADeviceTaintRules DRANodeAllocatableResources DRAResourcePoolStatus
-DRAWorkloadResourceClaims GangScheduling GenericWorkload ManifestBasedAdmissionControlConfig MutablePVNodeAffinity
-PodCertificateRequest PodLevelResourceManagers PodsAPI RuntimeClassInImageCriApi SELinuxMount ShardedListAndWatch
-StorageVersionAPI StorageVersionMigrator TaintTolerationComparisonOperators TopologyAwareWorkloadScheduling
-UserNamespacesHostNetworkSupport VolumeLimitScaling WorkloadAwarePreemption WorkloadWithJob
-"""
 
 
-def was_accepted_in_files(name: str, is_on: bool) -> bool:
-    """Return whether 0.4.0 accepted a gate's value in a configuration file."""
-    return is_on == (name in _ON_IN_FILES.split())
-
-
-def was_accepted_by_envtest(name: str, is_on: bool) -> bool:
-    """Return whether 0.4.0 accepted a gate's value in the flags of envtest's kube-apiserver."""
-    return is_on != (name in _OFF_IN_ENVTEST.split())
+def already_holds(name: str, is_on: bool) -> bool:
+    """Return whether a gate that cannot be switched turns on one of these features, or turns off another."""
+    return is_on == (name in _ALWAYS_ON.split())
