@@ -38,6 +38,7 @@ from argosy.streaming import http1, remotecommand
 from argosy.streaming.pipe import StreamPipe
 from argosy.streaming.remotecommand import ExecOptions
 from argosy.streaming.session import SpdySession, Stream, StreamClosed
+from tests.soak import SOAKING
 
 
 class Pki:
@@ -187,6 +188,7 @@ class ProcessRuntime:
                 """The client disconnected."""
             finally:
                 await session.close()
+                running.cancel()  # It may wait for buffer space that nobody frees any more.
                 await asyncio.gather(running, return_exceptions=True)
         finally:
             writer.close()
@@ -453,10 +455,13 @@ class Kubectl:
 
 
 def kubectl_binaries() -> list[str]:
-    """Return the `kubectl.1.NN` files next to the kubectl on PATH, or else that kubectl itself."""
+    """Return the `kubectl.1.NN` files next to the kubectl on PATH, or else that kubectl itself.
+
+    Outside the soak, only the oldest and the newest are returned.
+    """
     found = shutil.which("kubectl")
     if not found:
         return []
     folder = Path(os.path.realpath(found)).parent
     versions = sorted(str(path) for path in folder.glob("kubectl.1.*"))
-    return versions or [found]
+    return (versions if SOAKING else [*versions[:1], *versions[1:][-1:]]) or [found]

@@ -474,12 +474,21 @@ class HangingPool(LearningPool):
     async def run(self, *arguments: Callable, **_: object) -> Outcome | None:
         outcome = await super().run(*arguments)
         if outcome and not outcome.trace and len(self.jobs) > 1:
+            self.on_hang()
             await asyncio.Event().wait()
         return outcome
 
+    def on_hang(self) -> None:
+        pass
 
-def test_a_timeout_ends_the_runs_and_keeps_the_results(resume) -> None:
-    report = resume(HangingPool({}), timeout_s=0.3, min_coverage=0)
+
+def test_a_timeout_ends_the_runs_and_keeps_the_results(resume, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The hour passes when a run hangs, however slow the machine is.
+    limits, hanging = {}, HangingPool({})
+    real = asyncio.timeout
+    monkeypatch.setattr(asyncio, "timeout", lambda s: limits.setdefault(s, real(s)) if s == 3600 else real(s))
+    hanging.on_hang = lambda: limits[3600].expired() or limits[3600].reschedule(0)
+    report = resume(hanging, timeout_s=3600, min_coverage=0)
     assert (report.doubts, report.verdict.exit_code) == ([explorer.TIMED_OUT], 3)
     resumed = resume(pool := LearningPool({}))
     assert len(pool.jobs) == len(resumed.points) - len(report.results)

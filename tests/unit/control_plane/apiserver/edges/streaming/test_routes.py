@@ -62,9 +62,8 @@ def kubelet_of(path: Any) -> Any:
 async def read_channels(socket: Any) -> dict[int, bytes]:
     """Read until the server closes the socket, and return the data by channel."""
     found: dict[int, bytes] = {}
-    async with asyncio.timeout(20):
-        async for message in socket:
-            found[message.data[0]] = found.get(message.data[0], b"") + message.data[1:]
+    async for message in socket:
+        found[message.data[0]] = found.get(message.data[0], b"") + message.data[1:]
     return found
 
 

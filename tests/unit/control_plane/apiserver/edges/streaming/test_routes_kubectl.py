@@ -1,4 +1,4 @@
-"""Tests for the streaming subresources with every installed version of the real kubectl."""
+"""Tests for the streaming subresources with the installed versions of the real kubectl."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from argosy.node_agent.runtime.interface import ContainerState
 from tests.scene import scene
 from tests.unit.stream_path import Kubectl, kubectl_binaries, stream_path
 
+pytestmark = pytest.mark.seeds  # The soak runs every installed version.
 needs_kubectl = pytest.mark.parametrize(
     "kubectl", kubectl_binaries() or [pytest.param("", marks=pytest.mark.skip("no kubectl"))]
 )
