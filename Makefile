@@ -1,16 +1,16 @@
-# `make help` lists the targets: it prints the text after each "##". CI runs `make test`.
+# `make help` lists the targets: it prints the text after each "##". CI runs `make test test-slow`.
 # The default is Debian's Python, because python3-venv supports it and the project runs on it elsewhere.
 PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: help up down quick test release-check test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike clean
-.PHONY: deps deps-check deps-unit lock
+.PHONY: help up down quick test test-slow release-check test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike clean
+.PHONY: deps deps-check deps-test deps-unit lock
 
 deps: ## Install everything that the tests need (the default target).
-	@PYTHON=$(PYTHON) deploy/install.sh test
+	@PYTHON=$(PYTHON) deploy/install.sh all
 
-deps-check deps-unit:
+deps-check deps-test deps-unit:
 	@PYTHON=$(PYTHON) deploy/install.sh $(@:deps-%=%)
 
 # Pinned versions stay if pyproject.toml allows them. For newer ones: make lock UPGRADE="ruff mypy", or UPGRADE=all.
@@ -38,8 +38,11 @@ down: ## Delete that cluster.
 quick: deps-unit ## Run `make check` and the tests nearest to your change.
 	$(BIN)/python -m tests.quick $(if $(BASE),--base $(BASE)) $(if $(LIMIT),--limit $(LIMIT))
 
-test: deps ## Run `make check` and the test suite in parallel.
+test: deps-test ## Run `make check`, the fast unit tests and a real cluster.
 	$(BIN)/python -m tests
+
+test-slow: deps ## Run the other tests, with databases, Chromium and many clusters.
+	$(BIN)/python -m tests --slow
 
 # Argosy in a Debian 13 VM with systemd, AppArmor, Docker and ufw: docs/internals/testing.md.
 # Some of its tests: make test-host FILE=tests/host/test_join.py
@@ -70,7 +73,7 @@ imports: ## Check the import rules between packages.
 unit: deps-unit ## Run the unit tests. FILE= selects some of them.
 	$(BIN)/pytest $(or $(FILE),tests/unit)
 
-# Runs what `make test` has no time for: many more simulation seeds and property-test cases, every installed kubectl
+# Runs what `make test test-slow` has no time for: many more simulation seeds and property-test cases, every installed kubectl
 # version, and the tests marked `soak`. The seeds change daily. To choose them: make soak SHARD=sim SEEDS=1000-3000
 soak: deps ## Run the long tests. SHARD= selects a shard of them.
 	$(BIN)/python -m tests.shards $(SHARD) $(if $(SEEDS),--seeds $(SEEDS))

@@ -5,11 +5,12 @@
 #   uv      only the virtual environment and its installer
 #   run     the Python and system packages for clusters
 #   check   the Python packages for the static checks
-#   unit    the Python packages for the unit tests
-#   test    all Python packages, and as root the system packages for the tests
+#   test    the Python packages for `make test`, and as root the system packages for clusters
+#   unit    the Python packages for all unit tests
+#   all     all Python packages, and as root the system packages for all tests
 set -euo pipefail
 cd "$(dirname "$0")/.."
-purpose=${1:-test}
+purpose=${1:-all}
 python=${PYTHON:-/usr/bin/python3}
 lock=requirements.lock
 
@@ -55,24 +56,33 @@ install_extra() {
   echo "$inputs" >".venv/.installed-$1"
 }
 
+# The arguments are further flags of `argosy setup`.
+install_system_packages() {
+  if [ "$(id -u)" -eq 0 ]; then
+    .venv/bin/argosy setup --yes "$@"
+  else
+    echo "== System packages are not installed without root. To list them: .venv/bin/argosy setup --dry-run $*"
+  fi
+}
+
 case $purpose in
   uv) create_environment ;;
   run)
-    install_extra cluster check unit dev
+    install_extra cluster check test unit dev
     .venv/bin/argosy setup --yes
     ;;
-  check) install_extra check unit dev ;;
+  check) install_extra check test unit dev ;;
   unit) install_extra unit dev ;;
   test)
+    install_extra test unit dev
+    install_system_packages
+    ;;
+  all)
     install_extra dev
-    if [ "$(id -u)" -eq 0 ]; then
-      .venv/bin/argosy setup --yes --tests
-    else
-      echo "== System packages are not installed without root. To list them: .venv/bin/argosy setup --tests --dry-run"
-    fi
+    install_system_packages --tests
     ;;
   *)
-    echo "Unknown purpose '$purpose': use uv, run, check, unit or test." >&2
+    echo "Unknown purpose '$purpose': use uv, run, check, test, unit or all." >&2
     exit 2
     ;;
 esac

@@ -1,4 +1,6 @@
-"""`python -m tests` runs every test in four parallel pytest sessions, together with the static checks.
+"""`python -m tests` runs the static checks and the short tests in parallel sessions, and `--slow` runs the others.
+
+tests/speeds.py says which test is which.
 
 The end-to-end tests mostly wait for clusters, and two sessions take them from one queue (tests/batches.py). The other
 tests run at a lower priority so that the clusters do not wait for CPU, and in two sessions so that they use both
@@ -17,6 +19,7 @@ have deleted their clusters. Ctrl-Z and SIGKILL reach only the runner.
 
 from __future__ import annotations
 
+import argparse
 import os
 import sys
 import tempfile
@@ -36,8 +39,8 @@ Sessions = Mapping[str, Sequence[str]]
 
 
 def main(
-    sessions: Sessions = UNIT_SESSIONS,
-    workers: Sessions = QUEUE_SESSIONS,
+    sessions: Sessions,
+    workers: Sessions,
     cache: Path = CACHE,
     checks: Sequence[str] = CHECKS,
 ) -> int:
@@ -58,15 +61,24 @@ def main(
     for line in mistakes[:MAX_LISTED_TESTS]:
         print(line)
     if os.geteuid() != 0:
-        print("The tests that need root were left out; each session lists them above. `sudo make test` runs all.")
+        print("The tests that need root were left out; each session lists them above. Run `make` as root for those.")
     has_failed = any(codes.values()) or bool(mistakes)
     times = f"wall time {time.monotonic() - began_s:.0f} s, CPU time {cpu.read_s():.0f} s{cpu.caveat}"
     print(f"{'FAILED' if has_failed else 'PASSED'}: {total.describe()}; {times}")
     return int(has_failed)
 
 
+def _at_speed(speed: str, sessions: Sessions) -> Sessions:
+    """Select one speed. The names differ too, so that neither run replaces the other's results."""
+    return {f"{name}-{speed}": (*arguments, f"--speed={speed}") for name, arguments in sessions.items()}
+
+
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--slow", action="store_true")
+    if not parser.parse_args().slow:
+        sys.exit(main(_at_speed("short", UNIT_SESSIONS), _at_speed("short", {"e2e": QUEUE_SESSIONS["e2e-1"]})))
     # Download before the sessions start, so that a failure is reported once and at the beginning.
     if os.geteuid() == 0:
         clients.debian_kubectl()
-    sys.exit(main())
+    sys.exit(main(_at_speed("slow", UNIT_SESSIONS), _at_speed("slow", QUEUE_SESSIONS), checks=()))

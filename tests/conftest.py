@@ -27,6 +27,9 @@ os.environ["DOCKER_HOST"] = "unix:///nonexistent/docker.sock"
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--shard", choices=PYTEST_SHARDS, metavar="NAME", help="Run one shard of `make soak`.")
+    parser.addoption(
+        "--speed", choices=("short", "slow"), help="Run only the tests of `make test` or of `test-slow`."
+    )
     parser.addoption("--soak-seeds", type=soak.parse_seeds, metavar="FIRST-LAST", help="Use these seeds if SOAK=1.")
     parser.addoption("--sample", action="store_true", help="Shuffle all tests of the shard's group, by the seeds.")
     parser.addoption("--require", action="append", metavar="TEST", help="Run a sample's test first, and in any case.")
@@ -58,7 +61,8 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(FailureLog(path))
     soak.SEEDS = config.getoption("--soak-seeds") or soak.SEEDS
     shard, is_sample = config.getoption("--shard"), config.getoption("--sample")
-    config.pluginmanager.register(Selection(shard, is_soaking=soak.SOAKING, is_whole_group=is_sample))
+    speed = config.getoption("--speed")
+    config.pluginmanager.register(Selection(shard, speed, is_soaking=soak.SOAKING, is_whole_group=is_sample))
     if is_sample:
         config.pluginmanager.register(Sample(shard, soak.SEEDS[0], config.getoption("--require") or ()))
     if path := config.getoption("--cpu-times"):

@@ -4,7 +4,7 @@ Each fault has a pod of its own. From its first instruction, the pod keeps tryin
 and logs each attempt to a file that outlasts it. The matrix needs only a shell on the node's host, so that it also
 runs on joined machines and in the test VM.
 
-`make test` runs a sample of the faults, `make soak` all of them, and `make test-host` a sample on cgroup v2.
+CI runs a sample of the faults, `make soak` all of them, and `make test-host` a sample on cgroup v2.
 """
 
 from __future__ import annotations

@@ -127,7 +127,7 @@ def run_and_report(plan: Plan, limit_s: float, began_s: float, checks: Sequence[
     if plan.slow:
         print(f"Left out {len(plan.slow)} slow files, nearest first: {_abbreviate(plan.slow)}")
     if unfinished or plan.slow:
-        print(f"To run all that was left out, apart from the VM's tests: make test. The list is in {left_out}")
+        print(f"To run all that was left out, apart from the VM's tests: make test test-slow. See is in {left_out}")
     if not total.passed and not total.failed:
         print("No test ran, so nothing is known about the change.")
     has_failed = any(codes.values()) or not total.passed

@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Collection
+from pathlib import Path
 
 import pytest
 
-from tests import features, targets
+from tests import features, speeds, targets
 
 SOAK_ONLY_MARKERS = frozenset({"soak", "upstream"})
 SOAK_MARKERS = SOAK_ONLY_MARKERS | {"seeds", "hypothesis"}
@@ -27,15 +28,15 @@ def _function(node_id: str) -> str:
 
 
 def _check_feature_tests(items: list[pytest.Item]) -> None:
-    """Raise UsageError if `make test` runs no case of a test that stands for a feature."""
+    """Raise UsageError if `make test test-slow` runs no case of a test that stands for a feature."""
     named = [item for item in items if _function(item.nodeid) in features.list_named_tests()]
     running = {_function(item.nodeid) for item in named if not _markers(item) & {*SOAK_ONLY_MARKERS, "skip", "xfail"}}
     if missing := sorted({_function(item.nodeid) for item in named} - running):
-        raise pytest.UsageError(f"`make test` does not run {missing[0]}; name another in tests/e2e/features.yaml")
+        raise pytest.UsageError(f"CI does not run {missing[0]}; name another in tests/e2e/features.yaml")
 
 
 def _soak_group(item: pytest.Item) -> targets.SoakGroup | None:
-    """Return the group that runs a test, or None if `make soak` would only repeat what `make test` does."""
+    """Return the group that runs a test, or None if `make soak` would only repeat what CI does."""
     markers = _markers(item)
     if "upstream" in markers:
         return targets.UPSTREAM_GROUP
@@ -47,15 +48,27 @@ def _soak_group(item: pytest.Item) -> targets.SoakGroup | None:
 class Selection:
     """Deselects tests, and says in the summary what was left out for lack of root, and which features' tests skip."""
 
-    def __init__(self, shard: str | None, *, is_soaking: bool, is_whole_group: bool = False) -> None:
+    def __init__(
+        self, shard: str | None, speed: str | None = None, *, is_soaking: bool, is_whole_group: bool = False
+    ) -> None:
         if shard and not is_soaking:
             raise pytest.UsageError(f"--shard needs SOAK=1; run `make soak SHARD={shard}`")
         self._shard = shard
+        self._speed = speed
         self._is_soaking = is_soaking
         self._is_whole_group = is_whole_group
         self._needing_root: Counter[str] = Counter()
         self._passed: set[str] = set()
         self._skipped: set[str] = set()
+
+    def pytest_ignore_collect(self, collection_path: Path, config: pytest.Config) -> bool | None:
+        if self._speed == "short" and collection_path.match("test_*.py"):
+            return not speeds.has_short_tests(collection_path.relative_to(config.rootpath).as_posix()) or None
+        return None
+
+    def pytest_itemcollected(self, item: pytest.Item) -> None:
+        if speeds.is_slow(item.nodeid):
+            item.add_marker(pytest.mark.slow)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.passed and report.when == "call":
@@ -88,6 +101,8 @@ class Selection:
             group = targets.PYTEST_SHARDS[self._shard]
             members = [item for item in items if _soak_group(item) is group]
             return members if self._is_whole_group else members[group.shards.index(self._shard) :: group.parts]
+        if self._speed:
+            items = [item for item in items if ("slow" in _markers(item)) == (self._speed == "slow")]
         return [item for item in items if self._is_soaking or not _markers(item) & SOAK_ONLY_MARKERS]
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:

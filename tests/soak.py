@@ -1,4 +1,4 @@
-"""Whether the tests run under `make soak`, which covers exhaustively what `make test` only samples, and its seeds."""
+"""Whether the tests run under `make soak`, which covers exhaustively what CI only samples, and its seeds."""
 
 import os
 

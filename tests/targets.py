@@ -1,4 +1,4 @@
-"""Says which tests each session of `make test` and each shard of `make soak` runs."""
+"""Says which tests each session of `make test test-slow` and each shard of `make soak` runs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ UNIT_SESSIONS = {
     "rest": ("tests/unit", *(f"--ignore={path}" for path in CORE_TEST_DIRS), "tests/sim", "tests/page"),
 }
 QUEUE_SESSIONS = {"e2e-1": ("tests/e2e",), "e2e-2": ("tests/e2e", "-m", "not three_members")}
-"""These share one queue. The second one's shared cluster has a single etcd member, which saves CPU time."""
+"""These share one queue. The second one's shared cluster has a single etcd member, which saves CPU time. `make test`
+has only the first.
+"""
 
 
 @dataclass(frozen=True)

@@ -11,3 +11,7 @@ jobs:
     uses: ./.github/workflows/make.yml
     with:
       target: test
+  test-slow:
+    uses: ./.github/workflows/make.yml
+    with:
+      target: test-slow

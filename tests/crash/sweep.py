@@ -40,7 +40,7 @@ class Scenario:
     is_finished_by_start: bool = True
     """Whether `argosy start` finishes the interrupted command. If not, the command must resume after a restart."""
     sample: int = 0
-    """How many kill points `make test` tries."""
+    """How many kill points CI tries."""
     label: str = ""
 
     def __str__(self) -> str:

@@ -1,4 +1,4 @@
-# For each row of docs/reference/features.md, a test in `make test` that uses the feature through real processes.
+# For each row of docs/reference/features.md, a test in CI that uses the feature through real processes.
 # A value is FILE::TEST, relative to this directory, or the end of the path of a page that test_docs.py runs.
 # tests/unit/test_features.py checks the list.
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import sys
 import tarfile
@@ -47,6 +48,8 @@ PROGRAM_TESTS = {
     ),
 }
 """The release's tests that run its examples and guide programs."""
+UPGRADE_STEPS = {r"(?m)^\$ argosy chaos heal$": "$ argosy chaos heal --no-must-hit"}
+"""The changelog's steps, as replacements in the release's pages."""
 LOGGER = {
     "apiVersion": "v1",
     "kind": "Pod",
@@ -92,6 +95,9 @@ def test_examples_and_guide_programs_behave_as_they_did(tree: Path, group: str) 
     shutil.rmtree(tree / "argosy")  # `import argosy` now finds today's code.
     shutil.rmtree(tree / f"argosy-{tree.name}.dist-info")
     shutil.copy(ROOT / "tests/released/own_examples.py", tree / "conftest.py")
+    for page in tree.glob("docs/**/*.md"):
+        for earlier, today in UPGRADE_STEPS.items():
+            page.write_text(re.sub(earlier, today, page.read_text("utf-8")), "utf-8")
     run_tests(tree, "--durations=10", "--tb=short", *PROGRAM_TESTS[group])
 
 

@@ -5,7 +5,7 @@ run `argosy up --nodes 0 --stores 1`, then `argosy chaos kill controllers-1 auto
 
 Each case is one object's lifecycle: create, get, table, each kind of patch, replace, scale, status update, list by
 selectors and delete, sometimes as dry runs. Each difference is printed once with its case number, which `--seed`
-replays, and repeats are counted. Exits with 1 if there is any. This is not part of `make test`: findings become unit
+replays, and repeats are counted. Exits with 1 if there is any. This is not part of CI: findings become unit
 tests.
 """
 

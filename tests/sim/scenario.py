@@ -4,7 +4,7 @@
 acknowledged writes. All faults are then healed, and the cluster must converge to the desired state.
 
 Every fifth seed starts with empty disks, and every thirteenth adds StatefulSets, DaemonSets, Jobs, a CronJob and
-autoscalers. `make test` runs two seeds that together cover every kind of fault. After changing the faults, find a new
+autoscalers. CI runs two seeds that together cover every kind of fault. After changing the faults, find a new
 pair with `faults_for_seed`. To compare the speed of two versions, measure the CPU time of many seeds, because any
 changed message alters a run.
 """

@@ -1,6 +1,6 @@
 """Shared setup for all unit tests.
 Hypothesis deadlines are disabled because the machine may be busy, and no test may mutate a cached object.
-Only `make soak` tries new random examples, so that `make test` gives the same result for the same commit.
+Only `make soak` tries new random examples, so that CI gives the same result for the same commit.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Every feature in the manual's list has an end-to-end test. `tests/selection.py` checks that `make test` runs it."""
+"""Every feature in the manual's list has an end-to-end test. `tests/selection.py` checks that CI runs it."""
 
 import re
 

@@ -92,24 +92,27 @@ def make(checkout: Path, target: str, uid: int = 0) -> str:
 @pytest.mark.parametrize(
     ("target", "uid", "extra", "installs_system_packages"),
     [
-        ("test", 0, "dev", True),
-        ("test", 1000, "dev", False),
+        ("test-slow", 0, "dev", True),
+        ("test-slow", 1000, "dev", False),
+        ("test", 0, "test", True),
+        ("test", 1000, "test", False),
         ("unit", 0, "unit", False),
         ("check", 0, "check", False),
     ],
 )
-def test_only_the_full_suite_installs_system_packages_and_only_as_root(
+def test_only_the_suites_install_system_packages_and_only_as_root(
     checkout: Path, target: str, uid: int, extra: str, installs_system_packages: bool
 ) -> None:
     output = make(checkout, target, uid)
     assert "--constraints requirements.lock" in output
     assert f"-e .[{extra}]" in output
     assert ("ran argosy setup" in output) == installs_system_packages
+    assert ("ran argosy setup --yes --tests" in output) == (target == "test-slow" and uid == 0)
     assert "ran apt-get" not in output
 
 
 def test_packages_are_installed_again_only_for_a_larger_extra_or_other_versions(checkout: Path) -> None:
-    targets = ("check", "check", "unit", "check", "test", "unit")
+    targets = ("check", "check", "unit", "check", "test-slow", "test")
     assert ["ran uv" in make(checkout, target) for target in targets] == [True, False, True, False, True, False]
     (checkout / "requirements.lock").write_text("uv==1\n")
     assert "ran uv" in make(checkout, "check")

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.linux.polling import wait_until
+from tests import speeds
 from tests.features import list_named_tests
 from tests.root import ROOT
 from tests.targets import QUEUE_SESSIONS, SOAK_GROUPS, UNIT_SESSIONS, find_soak_group
@@ -35,6 +36,32 @@ def test_every_test_is_in_one_session_and_one_soak_group() -> None:
         assert sum(is_in_session(path, arguments) for arguments in sessions) == 1, path
         assert find_soak_group(str(path)), f"{path} is in no shard of `make soak`; add it in tests/targets.py"
     assert [path for group in SOAK_GROUPS for path in group.paths if not (ROOT / path).exists()] == []
+
+
+def test_the_lists_of_short_and_slow_tests_name_what_exists() -> None:
+    for entry in (*speeds.SHORT_TESTS, *speeds.NEEDING_MORE, *speeds.SLOW_FILES.read_text().split()):
+        file, _, test = entry.partition("::")
+        assert (ROOT / file).exists(), entry
+        assert not test or f"def {test.partition('[')[0]}(" in (ROOT / file).read_text(), entry
+
+
+def test_each_test_runs_at_exactly_one_speed(tmp_path: Path) -> None:
+    file = tmp_path / "test_two.py"
+    file.write_text("import pytest\ndef test_short(): pass\n@pytest.mark.slow\ndef test_slow(): pass\n")
+    line = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-c",
+        ROOT / "pyproject.toml",
+        "--rootdir",
+        tmp_path,
+        "-ptests.conftest",
+        file,
+    ]
+    for speed in ("short", "slow"):
+        listed = subprocess.check_output([*line, "--collect-only", "-v", f"--speed={speed}"], cwd=ROOT, text=True)
+        assert re.findall(r"<Function test_(\w+)", listed) == [speed]
 
 
 def test_no_test_is_in_a_file_that_pytest_does_not_collect() -> None:
@@ -193,7 +220,7 @@ def run_as_test(root: Path, node_id: str, source: str, *flags: str, **environmen
 def test_a_feature_whose_test_does_not_run_is_reported(tmp_path: Path) -> None:
     test = min(list_named_tests())
     code, output = run_as_test(tmp_path, test, "slow = pytest.mark.soak\n@slow")
-    assert (code, f"`make test` does not run {test}" in output) == (pytest.ExitCode.USAGE_ERROR, True)
+    assert (code, f"CI does not run {test}" in output) == (pytest.ExitCode.USAGE_ERROR, True)
     code, output = run_as_test(tmp_path, test, "@pytest.mark.skipif(True, reason='absent')")
     assert (code, f"because its test skips: {test}" in output) == (0, True)
 

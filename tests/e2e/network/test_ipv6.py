@@ -1,5 +1,5 @@
 """Test IPv6 and dual-stack clusters with real traffic in each IP family.
-`make test` runs only the most demanding case: dual-stack with IPv6 first, so that the control plane uses IPv6.
+CI runs only the most demanding case: dual-stack with IPv6 first, so that the control plane uses IPv6.
 """
 
 from __future__ import annotations

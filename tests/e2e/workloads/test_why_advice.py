@@ -24,7 +24,7 @@ from tests.pages.reader import reader_environment
 pytestmark = pytest.mark.timeout(1200)
 PATIENCE_S = 120.0
 SAMPLE = ("no-secret-key", "wrong-tag", "command-line-in-one-item")
-"""The scenarios that `make test` runs. They wait for no backoff, and change nothing outside their namespaces."""
+"""The scenarios that CI runs. They wait for no backoff, and change nothing outside their namespaces."""
 
 
 class RealStage(Stage):

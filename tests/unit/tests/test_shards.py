@@ -1,4 +1,4 @@
-"""Each long test runs in exactly one shard of `make soak`, and `make test` deselects it."""
+"""Each long test runs in exactly one shard of `make soak`, and CI deselects it."""
 
 import datetime
 import os

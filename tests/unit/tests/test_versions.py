@@ -1,4 +1,4 @@
-"""`make test-versions` is not part of `make test`, so a test file that moves must not break it unnoticed."""
+"""`make test-versions` is not part of CI, so a test file that moves must not break it unnoticed."""
 
 from tests import versions
 from tests.root import ROOT

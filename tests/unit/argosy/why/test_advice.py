@@ -1,6 +1,6 @@
 """Follows the advice of `argosy why` on simulated clusters. The scenarios are in `tests/advice/tables`.
 
-Each takes about a second, so `make test` runs a sample of them. To run any other, set SOAK=1.
+Each takes about a second, so CI runs a sample of them. To run any other, set SOAK=1.
 """
 
 from __future__ import annotations
