@@ -101,9 +101,6 @@ HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
 REAL_NODES_SELECTOR: Final = HOLLOW_LABEL.replace("=", "!=")
 """The selector for nodes that need routes. Pods on hollow nodes are unreachable anyway."""
 
-OLD_KUBELETS_ROLE: Final = "argosy:older-agents"
-"""The name of the ClusterRole and binding that let kubelets of an old release read every Node."""
-
 
 def context_name(cluster: str) -> str:
     """Return a cluster's kubeconfig context: `argosy` for the default cluster, otherwise `argosy-NAME`."""

@@ -2,9 +2,7 @@
 
 To change a behavior for new clusters only, add a row to `RELEASE_CHANGES` and ask `versions.is_enabled` for its name.
 
-Components get the release with `--created-by`. A joining node reads it from the ConfigMap `cluster-info`, where
-earlier releases ignore it. A joining control plane gets `cluster.json` in the format before 9 if that loses nothing,
-so that it can still run the cluster's earlier release. Otherwise an earlier release refuses to join.
+Components get the release with `--created-by`. A joining node reads it from the ConfigMap `cluster-info`.
 
 These are the fields of `cluster.json` that earlier releases reject, by the state format that added them:
 

@@ -81,7 +81,6 @@ class PendingControlPlane:
         except OSError as error:
             raise preflight.PreflightError(f"cannot listen on {LOOPBACK}:{config.port}: {error.strerror}") from None
         cluster.save_config(config, self._layout)
-        cluster.migrate_config(self._layout)
         certificates.ensure_certificates(
             self._layout, config, build_host_topology(config, HostDnsConfig()), real_host()
         )

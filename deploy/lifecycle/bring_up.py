@@ -21,7 +21,7 @@ from argosy import client as sdk
 from argosy.base import component_pods
 from argosy.base.errors import UserError
 from argosy.base.ip_families import ip_family, join_host_port
-from argosy.base.well_known import OLD_KUBELETS_ROLE, REAL_NODES_SELECTOR
+from argosy.base.well_known import REAL_NODES_SELECTOR
 from argosy.client import Client, EventType
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
@@ -277,13 +277,6 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
         making.append(retry_until_done(make, f"cannot create {obj['kind']} {obj['metadata']['name']}", timeout_s))
     making.append(
         retry_until_done(
-            partial(_delete_legacy_binding, api, OLD_KUBELETS_ROLE),
-            "cannot delete the ClusterRoleBinding of older kubelets",
-            timeout_s,
-        )
-    )
-    making.append(
-        retry_until_done(
             partial(_delete_legacy_metrics, api, ca_pem),
             "cannot delete the objects of an older metrics server",
             timeout_s,
@@ -318,20 +311,6 @@ async def _raise_dns_ttl(api: Client, domain: str) -> None:
         stored = await api.configmaps.get(config_maps.MAIN_CONFIG_MAP, namespace=config_maps.NAMESPACE)
         if raised := config_maps.raise_former_ttl(stored, domain):
             await api.configmaps.update(raised)
-
-
-async def _delete_legacy_binding(api: Client, binding: str) -> bool:
-    """Delete a ClusterRoleBinding that only kubelets of older releases needed, and return True. Raises ApiError.
-
-    All local kubelets have been upgraded when this is called, and those on joined machines have their own permissions
-    (`cluster_info.build_rbac_objects`).
-    """
-    try:
-        await api.clusterrolebindings.delete(binding)
-    except ApiError as error:
-        if error.reason != "NotFound":
-            raise
-    return True
 
 
 async def _delete_legacy_metrics(api: Client, ca_pem: str) -> bool:

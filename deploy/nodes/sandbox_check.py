@@ -64,9 +64,6 @@ def read_check_result(root: str) -> dict[str, Any] | None:
     with contextlib.suppress(OSError, ValueError):
         found: dict[str, Any] = json.loads(Path(root + node.SANDBOX_CHECK_FILE).read_bytes())
         return found
-    with contextlib.suppress(OSError):
-        if node.SANDBOX_CHECK_FILE not in Path(root + node.SERVICES_FILE).read_text("utf-8"):
-            return {"problem": ""}  # An earlier release booted it, and its kubelet does not check.
     return None
 
 

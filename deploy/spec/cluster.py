@@ -433,46 +433,14 @@ class ClusterConfig:
 
 
 def save_config(config: ClusterConfig, layout: Layout) -> None:
-    """Write the configuration atomically.
-
-    A file from before format 9 keeps its format until `migrate_config`, because processes of its release may still
-    run, and would reject the new fields when they read it again.
-    """
+    """Write the configuration atomically. This migrates a file of an earlier format."""
     create_state_dir(layout)
     with contextlib.suppress(ConfigError):  # A damaged file does not say which members there were.
         saved = load_config(layout)
         new_members.record_new_members(layout, saved.members_on_disk if saved else {}, config.members_on_disk)
-    written = encode_for_earlier_releases(config) if _has_earlier_format(layout) else encode_config(config)
-    atomic_file.write(layout.config_file, written, 0o644)
+    atomic_file.write(layout.config_file, encode_config(config), 0o644)
     if config.name == layout.name:  # A copy of another cluster's directory is not claimed.
         ownership.mark_created(layout)
-
-
-def migrate_config(layout: Layout) -> None:
-    """Rewrite a file from before format 9. The cluster must be stopped. Raises ConfigError or OSError."""
-    if _has_earlier_format(layout):
-        atomic_file.write(layout.config_file, encode_config(require_config(layout)), 0o644)
-
-
-def _has_earlier_format(layout: Layout) -> bool:
-    try:
-        with open(layout.config_file, "rb") as file:
-            return "created_by" not in json.load(file)
-    except (OSError, ValueError, TypeError):
-        return False
-
-
-def encode_for_earlier_releases(config: ClusterConfig) -> bytes:
-    """Encode a configuration as releases before format 9 did, unless that would lose one of its settings."""
-    written = json.loads(encode_config(config))
-    del written["created_by"]
-    if config.kubernetes_version == releases.UNRECORDED_VERSION:
-        del written["kubernetes_version"]
-    if not config.feature_gates:
-        del written["feature_gates"]
-    if _infer_release(written) != config.created_by:
-        return encode_config(config)
-    return json.dumps(written, indent=1).encode()
 
 
 def encode_config(config: ClusterConfig) -> bytes:

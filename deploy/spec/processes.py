@@ -91,11 +91,9 @@ def is_argosy_process(spec: ProcessSpec) -> bool:
     return spec.arguments[0] == sys.executable
 
 
-ETCD_MEMBERS_FILE_FLAG: Final = "--etcd-members-file"
-"""The flag that marks an API server which tracks etcd membership. Earlier releases lack it."""
 SUPERVISOR_MODULE: Final = "argosy.deploy.supervisor"
 LEGACY_SUPERVISOR_MODULE: Final = "deploy.supervisor"
-"""The supervisor's module name in the release before all code moved into one package."""
+"""The supervisor's module name in release 0.1.0, whose clusters `argosy stop` must still find."""
 
 
 def is_supervisor(line: Sequence[str], cluster: str) -> bool:
@@ -195,7 +193,7 @@ def _api_server(
     store = [
         "--etcd-servers",
         ",".join(etcd_addresses(config, topology)),
-        ETCD_MEMBERS_FILE_FLAG,
+        "--etcd-members-file",
         layout.endpoints_file(name),
     ]
     if config.etcd_servers:

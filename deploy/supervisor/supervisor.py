@@ -78,11 +78,6 @@ class Config:
     wait_s: float = option(0.0, "the --wait of the command that starts the cluster")
 
 
-def _etcd_servers_of(api_server: ProcessSpec) -> str:
-    """Return the etcd endpoints on an API server's command line."""
-    return api_server.arguments[api_server.arguments.index("--etcd-servers") + 1]
-
-
 class Supervisor:
     """Supervises one cluster until SIGTERM or a `stop` request."""
 
@@ -323,21 +318,6 @@ class Supervisor:
                 await self._open_registry_gateway(name)
                 self._images.start(name)
             await self._start_staged(nodes, adoptable)
-            await self._renew_older_api_servers(before)
-
-    async def _renew_older_api_servers(self, before: Mapping[str, ProcessSpec]) -> None:
-        """Restart, one at a time, the API servers from an earlier release if etcd's membership has changed.
-
-        They do not track membership themselves. Their sockets stay open during the restart.
-        """
-        for name, spec in self.process_specs.items():
-            former = before.get(name)
-            if spec.kind != "apiserver" or former is None or _etcd_servers_of(former) == _etcd_servers_of(spec):
-                continue
-            if (pid := self.units[name].pid) and processes.ETCD_MEMBERS_FILE_FLAG not in children.read_command_line(
-                pid
-            ):
-                await self._restart(spec)
 
     async def _restart(self, spec: ProcessSpec) -> None:
         """Stop a process and start it again. For an API server, wait until it serves."""

@@ -13,8 +13,6 @@ DIRECTORY: Final = "pod-faults"
 """Where the injector keeps its state, under the kubelet's root directory."""
 STATE_FILE: Final = "injector.json"
 """The file that lists the active injections. It exists until an injector has undone everything."""
-OLD_JOURNAL: Final = "frozen.json"
-"""The file in which the injector of release 0.4.0 listed the frozen cgroups."""
 SOCKET_FILE: Final = "injector.sock"
 MAX_MESSAGE_BYTES: Final = 64 << 20
 

@@ -83,7 +83,7 @@ class InjectorServer:
 
 def main(directory: str, boot_id: str, access: str) -> None:
     """Run the injector. `directory` holds its state, and `access` is passed on to the stand-in."""
-    # The injector of release 0.4.0 may still be healing.
+    # The previous injector may still be healing.
     fcntl.flock(os.open(directory, os.O_RDONLY), fcntl.LOCK_EX)
     host = real_host()
     listener = socket.socket(fileno=os.dup(0))

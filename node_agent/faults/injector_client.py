@@ -14,7 +14,6 @@ import msgspec
 from argosy.files.open_files import open_descriptor, proc_fd_path
 from argosy.node_agent.faults.injection import (
     MAX_MESSAGE_BYTES,
-    OLD_JOURNAL,
     SOCKET_FILE,
     STATE_FILE,
     Injection,
@@ -78,7 +77,7 @@ class InjectorClient:
         raise OSError("the fault injector exited or did not respond; see the kubelet's log")
 
     def _may_have_effects(self) -> bool:
-        return any(os.path.exists(f"{self._directory}/{name}") for name in (STATE_FILE, SOCKET_FILE, OLD_JOURNAL))
+        return any(os.path.exists(f"{self._directory}/{name}") for name in (STATE_FILE, SOCKET_FILE))
 
     async def _start(self) -> None:
         os.makedirs(self._directory, mode=0o700, exist_ok=True)

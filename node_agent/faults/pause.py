@@ -11,7 +11,7 @@ from argosy.base.errors import describe_error
 from argosy.files import atomic_file
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Outcome
-from argosy.node_agent.faults.injection import OLD_JOURNAL, Injection
+from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.volumes.local import freezer
 
 Cgroups = tuple[str, ...]
@@ -23,8 +23,6 @@ class Pauses:
     def __init__(self, host: Host, directory: Path) -> None:
         self._journal = directory / "cgroups.json"
         self._frozen: set[Cgroups] = set()
-        with contextlib.suppress(FileNotFoundError):
-            (directory.parent / OLD_JOURNAL).rename(self._journal)
         with contextlib.suppress(FileNotFoundError, msgspec.DecodeError):
             self._frozen = msgspec.json.decode(self._journal.read_bytes(), type=set[Cgroups])
 

@@ -18,7 +18,7 @@ from argosy.host import Host
 from argosy.node_agent.faults.effect import Effect, Outcome
 from argosy.node_agent.faults.effects import EFFECTS, EffectKind
 from argosy.node_agent.faults.hit_counters import HitCounters
-from argosy.node_agent.faults.injection import OLD_JOURNAL, STATE_FILE, Deviation, Injection, Lapse, Response
+from argosy.node_agent.faults.injection import STATE_FILE, Deviation, Injection, Lapse, Response
 from argosy.node_agent.volumes.local import freezer
 
 log = logs.get("node_agent.faults")
@@ -48,7 +48,7 @@ class Reconciler:
         self._directory = directory
         self._kinds = kinds
         self._effects: dict[str, Effect] = {}
-        self._state = _State(boot_id, kinds=["pause", "network"] if (directory / OLD_JOURNAL).exists() else [])
+        self._state = _State(boot_id)
         self._checked_s = host.clock.now()
         with contextlib.suppress(FileNotFoundError, msgspec.DecodeError):
             saved = msgspec.json.decode((directory / STATE_FILE).read_bytes(), type=_State)

@@ -65,7 +65,7 @@ def stop_cluster(layout: Layout) -> ClusterConfig | None:
         # Stop the unit before taking the lock, because the unit holds the lock while it starts.
         with Progress().step(f"{systemd.unit_name(layout)} is stopped", to="stop the systemd unit"):
             systemd.stop_unit(layout)
-    with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART):
+    with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART, is_stop=True):
         config = launch.require_config(layout)
         if transitions.prepare_stop(layout):
             with Progress().step(f"cluster {name!r} is stopped", to=f"stop cluster {name!r}"):

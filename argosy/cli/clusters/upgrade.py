@@ -65,7 +65,7 @@ def upgrade(
             config = plan.plan_upgrade(before, kubernetes_version)
             version, earlier = config.kubernetes_version, unfinished.find_unfinished(layout, COMMAND)
             if not config.api_only:
-                control_plane.check_supervisor(layout)
+                transitions.check_running(layout)
                 held.enter_context(_hold_upgrade_lock(layout))
             if launch.is_running(layout) and (config != before or earlier or config.former_version_nodes):
                 restart_check.check_can_start_again(layout, config)

@@ -49,22 +49,20 @@ def start_processes(
     `is_changed`. `files` are the credentials of an external etcd. `prestarted` is a prestarted process that becomes
     the supervisor if one is needed.
     """
-    from argosy.deploy.lifecycle import cleanup, image_loading, launch, upgrade
+    from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.machine import address_change
     from argosy.deploy.nodes import node
-    from argosy.deploy.spec import cluster, external_etcd
+    from argosy.deploy.spec import external_etcd
 
     address_change.check_has_addresses(config)
     repairs.repair_or_refuse(layout, config, progress)
-    running = not upgrade.kill_legacy_supervisor(layout) and launch.is_running(layout)
+    running = launch.is_running(layout)
     notes = []
     with progress.step("certificates and configuration", to="write the cluster's files"):
         launch.write_cluster_files(config, layout)
-        if not running and not cleanup.recorded_child_pids(layout):
-            cluster.migrate_config(layout)
         if files is not None:
             external_etcd.install_tls_files(layout, files)
         if config.has_control_plane:

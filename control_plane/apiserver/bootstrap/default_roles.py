@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.well_known import OLD_KUBELETS_ROLE
 from argosy.control_plane.apiserver.bootstrap.role_rules import (
     RBAC_GROUP,
     READ_VERBS,
@@ -101,7 +100,6 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule(READ_VERBS, "extensions", "deployments"),
     ),
     "system:kube-dns": (rule("list watch", "", "endpoints services"),),
-    OLD_KUBELETS_ROLE: (rule("get list watch", "", "nodes"),),
     "argosy:dns": (
         rule("list watch", "", "endpoints services pods namespaces nodes"),
         rule("list watch", "discovery.k8s.io", "endpointslices"),

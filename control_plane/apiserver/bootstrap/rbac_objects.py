@@ -9,15 +9,11 @@ from __future__ import annotations
 from typing import Final
 
 from argosy import versions
-from argosy.base.well_known import OLD_KUBELETS_ROLE
-from argosy.control_plane.apiserver.access.auth.node_authorizer import NODES_GROUP
 from argosy.control_plane.apiserver.access.auth.policy_rules import uncovered_rules
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.bootstrap import default_roles, gated_roles
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
-from argosy.control_plane.apiserver.bootstrap.role_rules import RBAC_GROUP
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -27,7 +23,6 @@ BOOTSTRAP_LABELS: Final = {"kubernetes.io/bootstrapping": "rbac-defaults"}
 
 async def ensure_default_rbac(pipeline: RequestPipeline) -> None:
     """Create or reconcile all default roles and bindings. Raises ApiError if a write fails."""
-    await loopback.create_missing(pipeline, _legacy_kubelet_bindings(pipeline.context.resources))
     wanted = [*_cluster_roles(), *_cluster_bindings(), *_roles(), *_bindings()]
     missing: list[JsonObject] = []
     for obj in wanted:
@@ -42,25 +37,6 @@ async def ensure_default_rbac(pipeline: RequestPipeline) -> None:
             if changed is not None:
                 await loopback.update(pipeline, changed)
     await loopback.create_missing(pipeline, missing)
-
-
-def _legacy_kubelet_bindings(resources: ResourceRegistry) -> list[JsonObject]:
-    """Return a temporary ClusterRoleBinding that lets old kubelets read all Nodes during an upgrade, or [] if
-    unneeded.
-
-    Kubelets of release `9f4c623` read every Node to maintain their routes, and keep running while the control plane
-    is upgraded. Such a cluster is recognized by having Nodes but not yet the ClusterRole OLD_KUBELETS_ROLE. `argosy
-    up` replaces the kubelets and then deletes the binding.
-    """
-    roles, nodes = (
-        resources.storage_resource(RBAC_GROUP, "clusterroles"),
-        resources.storage_resource("", "nodes"),
-    )
-    if roles is None or nodes is None or roles.cache.get(OLD_KUBELETS_ROLE) is not None or not len(nodes.cache):
-        return []
-    reference, subject = _reference("ClusterRole", OLD_KUBELETS_ROLE), _subject(f"Group:{NODES_GROUP}")
-    metadata: JsonObject = {"name": OLD_KUBELETS_ROLE}
-    return [_object("ClusterRoleBinding", metadata, roleRef=reference, subjects=[subject])]
 
 
 def _reconcile(present: JsonObject, wanted: JsonObject) -> JsonObject | None:

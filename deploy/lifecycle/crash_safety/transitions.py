@@ -11,6 +11,7 @@ import json
 import os
 from collections.abc import Collection, Iterator
 
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import run_files, unfinished
 from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
@@ -21,16 +22,36 @@ from argosy.deploy.spec.layout import Layout
 
 
 @contextlib.contextmanager
-def begin_change(layout: Layout, resumable_commands: Collection[str] = ()) -> Iterator[unfinished.ChangeTracker]:
+def begin_change(
+    layout: Layout, resumable_commands: Collection[str] = (), *, is_stop: bool = False
+) -> Iterator[unfinished.ChangeTracker]:
     """Lock the cluster for a command, and yield a tracker that records the command's progress on disk.
 
-    First wait for any supervisor start or stop to finish. Raises LaunchError if another command holds the lock.
+    First wait for any supervisor start or stop to finish. Raises LaunchError if another command holds the lock, or
+    if a release before 0.7.0 runs the cluster and the command does more than stop it.
     Raises UnfinishedError if an earlier command was interrupted, unless it is one of `resumable_commands`.
     """
     with unfinished.ChangeTracker(layout) as change, launch.lock_cluster(layout):
         unfinished.check_not_interrupted(layout, resumable_commands)
         _await_supervisor(layout)
+        if not is_stop:
+            _check_running_release(layout)
         yield change
+
+
+def _check_running_release(layout: Layout) -> None:
+    """Raise LaunchError if the supervisor is from a release before 0.7.0, whose ping does not name its release."""
+    try:
+        response = control_socket.call(layout, "ping", timeout_s=launch.PING_TIMEOUT_S)
+    except control_socket.ControlError:
+        return
+    # The single process of an API-only cluster names no release in 0.7.0 either.
+    if "release" not in response and not launch.require_config(layout).api_only:
+        which = cluster_name_flag(layout.name)
+        raise launch.LaunchError(
+            f"cluster {layout.name!r} was started by a release of Argosy before 0.7.0, so it must be stopped first; "
+            f"run `argosy stop{which}` and `argosy start{which}`"
+        )
 
 
 def start_supervisor(layout: Layout, prestarted: PrestartedSupervisor | None = None) -> None:

@@ -25,8 +25,7 @@ def build_join_bundle(layout: Layout, config: ClusterConfig) -> ControlPlaneBund
     """
     paths = dict(cluster_files.files_to_back_up(layout, config, with_images=False))
     files = {name: Path(path).read_bytes() for name, path in paths.items()}
-    # During a rolling upgrade, the joining machine may still have the cluster's earlier release.
-    files[os.path.basename(layout.config_file)] = cluster.encode_for_earlier_releases(config)
+    files[os.path.basename(layout.config_file)] = cluster.encode_config(config)
     files[os.path.basename(layout.control_planes_file)] = control_planes.serialize_planes(
         control_planes.fetch_planes(layout, config)
     ).encode()

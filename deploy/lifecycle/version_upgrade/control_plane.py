@@ -4,28 +4,16 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
 from argosy.client import Client
 from argosy.deploy.join import cluster_info
 from argosy.deploy.lifecycle import bring_up, control_socket, launch
 from argosy.deploy.lifecycle.version_upgrade.nodes import read_kubelet_version
-from argosy.deploy.lifecycle.version_upgrade.plan import UpgradeError
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
 from argosy.objects import meta
 
 RESTART_TIMEOUT_S: Final = 120.0
-
-
-def check_supervisor(layout: Layout) -> None:
-    """Raise ControlError if the cluster is not running, or UpgradeError if an earlier release started it."""
-    if "release" not in control_socket.call(layout, "ping"):
-        which = cluster_name_flag(layout.name)
-        raise UpgradeError(
-            f"cluster {layout.name!r} was started by an earlier release of Argosy; "
-            f"run `argosy stop{which}` and `argosy start{which}` first"
-        )
 
 
 def restart(layout: Layout, config: ClusterConfig) -> None:

@@ -61,11 +61,6 @@ class ComponentPublisher:
         self._has_changed = asyncio.Event()
         """Set when a watch reports a change to the objects, or the next poll is due."""
         self._syncing = asyncio.Lock()
-        specs = supervisor.process_specs.values()
-        units = [supervisor.units.get(spec.name) for spec in specs if spec.kind == "controllers"]
-        is_adopted = any(unit and unit.running and unit.running.is_adopted for unit in units)
-        self._has_older_controllers = is_adopted and not os.path.exists(supervisor.layout.component_pids_file)
-        """Those of a release without that file would try to run the DaemonSets, so none are written."""
         self._has_pod_network = supervisor.config.has_builtin_cni
         """Until then CoreDNS is Pending, as upstream. Scripts wait for it to find out whether their plugin works."""
         self._save_pids([])
@@ -162,8 +157,6 @@ class ComponentPublisher:
 
     def _save_pids(self, wanted: list[tuple[JsonObject, ProcessHealth]]) -> None:
         """Save the PIDs of the pods' processes, from which the metrics server measures their usage."""
-        if self._has_older_controllers:
-            return
         listed = [
             {"pod": meta.name(pod), "container": component_pods.container_name(pod), "pid": health.pid}
             for pod, health in wanted

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from pathlib import Path
 
 import pytest
 
-from argosy.deploy.nodes import node, sandbox_check
+from argosy.deploy.nodes import sandbox_check
 from argosy.deploy.spec.layout import Layout
 
 
@@ -26,13 +25,3 @@ def test_only_a_new_failure_ends_the_start(monkeypatch: pytest.MonkeyPatch) -> N
         wait(monkeypatch, ("broken", 7), ("broken", 8))
     with pytest.raises(sandbox_check.SandboxCheckError, match="a did not start a pod sandbox within"):
         wait(monkeypatch)
-
-
-def test_a_node_that_an_earlier_release_booted_is_not_waited_for(tmp_path: Path) -> None:
-    services = Path(f"{tmp_path}{node.SERVICES_FILE}")
-    assert sandbox_check.read_check_result(str(tmp_path)) is None
-    services.parent.mkdir(parents=True)
-    services.write_text(f'["--sandbox-check-file", "{node.SANDBOX_CHECK_FILE}"]')
-    assert sandbox_check.read_check_result(str(tmp_path)) is None
-    services.write_text('["--node-name", "a"]')
-    assert sandbox_check.read_check_result(str(tmp_path)) == {"problem": ""}

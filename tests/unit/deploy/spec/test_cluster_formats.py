@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -46,16 +45,12 @@ def test_a_new_file_records_the_defaults(layout) -> None:
 
 
 @pytest.mark.parametrize("name", STORED)
-def test_a_file_keeps_its_format_until_it_is_migrated(layout, name) -> None:
+def test_a_file_is_migrated_without_a_change_of_its_settings(layout, name) -> None:
     file = Path(layout.config_file)
     file.write_bytes(read_config(name))
-    changed = replace(cluster.require_config(layout), port=7443)
-    cluster.save_config(changed, layout)
-    assert recorded(file.read_bytes()) == recorded(read_config(name))
-    cluster.migrate_config(layout)
-    assert (recorded(file.read_bytes()), cluster.require_config(layout)) == (STORED[name], changed)
-    cluster.save_config(changed, layout)
-    assert recorded(file.read_bytes()) == STORED[name]
+    config = cluster.require_config(layout)
+    cluster.save_config(config, layout)
+    assert (recorded(file.read_bytes()), cluster.require_config(layout)) == (STORED[name], config)
 
 
 @pytest.mark.parametrize(("name", "gate"), [("format-7", "EnvFiles=false"), ("config-8", "WatchList=true")])

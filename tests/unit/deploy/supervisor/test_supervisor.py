@@ -15,7 +15,7 @@ import pytest
 
 import argosy
 from argosy.base.well_known import IMPORT_ROOT
-from argosy.deploy.lifecycle import cleanup, control_socket, launch, upgrade
+from argosy.deploy.lifecycle import cleanup, control_socket, launch
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec import cluster
@@ -213,50 +213,6 @@ def test_api_server_is_not_restarted_when_etcd_membership_changes(layout: Layout
     kill(first)
     eventually(lambda: pid_of(layout, "apiserver-1") not in (0, first))
     assert etcd_servers_of(pid_of(layout, "apiserver-1")).count(",") == 1, "what is started later knows them"
-
-
-def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layout, config: ClusterConfig) -> None:
-    """An API server from an earlier release can still be running under this release's supervisor."""
-    start_all(layout)
-    before = {name: pid_of(layout, name) for name in ("supervisor", "apiserver-1")}
-    for pid in before.values():
-        kill(pid)
-    older = subprocess.Popen(
-        [sys.executable, "-m", "argosy.control_plane.apiserver"], cwd="/", start_new_session=True
-    )
-    with open(layout.children_file, encoding="utf-8") as file:
-        noted = json.load(file)
-    noted["apiserver-1"] = {"pid": older.pid, "ticks": children.read_start_ticks(older.pid), "fds": {}}
-    with open(layout.children_file, "w", encoding="utf-8") as file:
-        json.dump(noted, file)
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "apiserver-1") == older.pid)
-    change_store(layout, config)
-    assert older.wait(10) == -signal.SIGTERM
-    eventually(lambda: pid_of(layout, "apiserver-1") not in (0, older.pid))
-    assert etcd_servers_of(pid_of(layout, "apiserver-1")).count(",") == 1
-
-
-def test_older_supervisor_is_replaced_and_its_processes_keep_running(layout: Layout, config: ClusterConfig) -> None:
-    os.makedirs(layout.log_dir, exist_ok=True)
-    former = [
-        sys.executable,
-        "-m",
-        "deploy.supervisor",
-        "--name",
-        layout.name,
-        "--log-file",
-        layout.log_file("supervisor"),
-    ]
-    with subprocess.Popen(former, cwd="/", start_new_session=True, stderr=subprocess.DEVNULL) as process:
-        eventually(lambda: launch.is_running(layout) and pid_of(layout, "etcd-1") > 0)
-        store = pid_of(layout, "etcd-1")
-        assert upgrade.kill_legacy_supervisor(layout)
-        assert process.wait() == -signal.SIGKILL
-    launch.start_supervisor(layout)
-    eventually(lambda: pid_of(layout, "etcd-1") == store)
-    assert not upgrade.kill_legacy_supervisor(layout)
-    assert launch.is_running(layout)
 
 
 def test_supervisor_is_a_singleton_and_survives_malformed_requests(layout: Layout, config: ClusterConfig) -> None:

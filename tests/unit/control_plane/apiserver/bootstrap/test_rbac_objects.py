@@ -1,32 +1,11 @@
-"""Tests for the default RBAC roles created at startup, including upgrades from an earlier release."""
+"""Tests for the default RBAC roles created at startup."""
 
 from __future__ import annotations
 
-from argosy.base.well_known import OLD_KUBELETS_ROLE
 from argosy.control_plane.apiserver.bootstrap import rbac_objects
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
-from argosy.deploy.lifecycle import bring_up
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import assert_rejected, bind_role, register_node
-
-
-@scene("with_api")
-async def test_first_release_kubelets_keep_read_access_until_upgraded(api) -> None:
-    node, _ = await register_node(api)
-    admin = api.client()
-    await rbac_objects.ensure_default_rbac(api.server.pipeline)
-    await assert_rejected(node.nodes.list())
-    # Simulate that release's data: Nodes exist, but this role does not.
-    await admin.clusterroles.delete(OLD_KUBELETS_ROLE)
-    await api.server.components.feeder.wait_until_consistent()
-    await rbac_objects.ensure_default_rbac(api.server.pipeline)
-    await api.server.components.feeder.wait_until_consistent()
-    assert len((await node.nodes.list()).items) == 1
-    for _ in range(2):
-        assert await bring_up._delete_legacy_binding(admin, OLD_KUBELETS_ROLE)
-    await api.server.components.feeder.wait_until_consistent()
-    await rbac_objects.ensure_default_rbac(api.server.pipeline)
-    await assert_rejected(node.nodes.list())
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, bind_role
 
 
 def test_only_versions_that_serve_a_kind_have_roles_for_it(emulate) -> None:
