@@ -176,13 +176,6 @@ def unsupported_for_learner() -> EtcdError:
     return EtcdError(UNAVAILABLE, "etcdserver: rpc not supported for learner")
 
 
-def member_support_unconfirmed(name: str) -> EtcdError:
-    """Return the error for a request that needs a newer release than member `name` has confirmed that it runs."""
-    return EtcdError(
-        FAILED_PRECONDITION, f"etcdserver: member {name} must be running a release that supports this request"
-    )
-
-
 def no_leader() -> EtcdError:
     """Return etcd's error for a request made while the cluster has no leader."""
     return EtcdError(UNAVAILABLE, "etcdserver: no leader")

@@ -92,9 +92,6 @@ class InProcessEtcd:
         elif kind == CommandKind.LOGIN:
             self.tokens.add(users_pb2.Login.FromString(request), self.clock.monotonic())
 
-    async def require_extension_support(self) -> None:
-        """Do nothing: there is no other member that could run an older release."""
-
     async def read_barrier(self) -> None:
         """Do nothing: applied writes are visible immediately."""
 

@@ -15,7 +15,7 @@ from argosy.daemon.flags import missing_flag_error
 from argosy.etcd import errors, service
 from argosy.etcd.assembly import MemberCallbacks, MemberDependencies, assemble_member
 from argosy.etcd.config import Config
-from argosy.etcd.consensus import batch, extensions, messages
+from argosy.etcd.consensus import batch, messages
 from argosy.etcd.consensus.admission import DataDirMismatchError, MemberRemovedError
 from argosy.etcd.consensus.client_url_publisher import ClientUrlPublisher
 from argosy.etcd.consensus.joining import create_tcp_peers, founding_member_identity, resolve_member_identity
@@ -458,17 +458,6 @@ class Member:
             self._data_check.on_alarm_applied(request)
         elif kind == CommandKind.LOGIN:
             self.tokens.add(users_pb2.Login.FromString(request), self.clock.monotonic())
-
-    async def require_extension_support(self) -> None:
-        """Raise EtcdError unless all members support the Raft log commands that newer Argosy releases added.
-
-        The other members are not asked if such commands are already in use.
-        """
-        if not self.state_machine.uses_extended_commands:
-            others = [row.key for row in self._membership.table.rows if row.key != self._own.key]
-            await extensions.require_extension_support(
-                others, lambda name: self._peer_requests.request(extensions.PROBE_REQUEST, 0, name)
-            )
 
     async def read_barrier(self) -> None:
         """Wait until this member has applied every write committed before the call, so that a read is

@@ -63,10 +63,6 @@ class AuthService:
 
     async def _change(self, kind: CommandKind, message: type[Message], data: bytes, call: Call) -> bytes:
         parse_request(message, data)
-        return await self._propose(kind, data, call)
-
-    async def _propose(self, kind: CommandKind, data: bytes, call: Call) -> bytes:
-        await self._store.require_extension_support()
         return await self._access.propose(kind, data, call)
 
     async def _add_user(self, data: bytes, call: Call) -> bytes:
@@ -75,7 +71,7 @@ class AuthService:
         self._access.require_root(call)
         digest = "" if request.options.no_password else await self._passwords.hash_password(request.password)
         request.password, request.hashedPassword = "", digest
-        return await self._propose(CommandKind.USER_ADD, request.SerializeToString(), call)
+        return await self._access.propose(CommandKind.USER_ADD, request.SerializeToString(), call)
 
     async def _change_password(self, data: bytes, call: Call) -> bytes:
         request = parse_request(pb.AuthUserChangePasswordRequest, data)
@@ -85,7 +81,7 @@ class AuthService:
             await self._passwords.hash_password(request.password) if request.password else ""
         )  # no password matches ""
         request.password, request.hashedPassword = "", digest
-        return await self._propose(CommandKind.USER_CHANGE_PASSWORD, request.SerializeToString(), call)
+        return await self._access.propose(CommandKind.USER_CHANGE_PASSWORD, request.SerializeToString(), call)
 
     async def _login(self, data: bytes, call: Call) -> bytes:
         request = parse_request(pb.AuthenticateRequest, data)

@@ -89,8 +89,6 @@ class KvService:
                     await self._access.wait_for_token(call)
                     check_txn_permission(machine.users, machine.leases, self._access.authenticate(call), plan)
                 return machine.read_txn(plan)
-            if kind == CommandKind.ANY_TXN:
-                await self._store.require_extension_support()
             return await self._access.propose(kind, data, call)
         except EtcdError as error:
             raise to_rpc_error(error) from None

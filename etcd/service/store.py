@@ -110,12 +110,6 @@ class EtcdBackend(Protocol):
     def propose_with_waiter(self, kind: CommandKind, request: bytes, waiter: Waiter[bytes]) -> None:
         """Propose a command and pass its result to `waiter`. Raises EtcdError if it is rejected at once."""
 
-    async def require_extension_support(self) -> None:
-        """Raise EtcdError unless every etcd member can apply the newer kinds of Raft log command.
-
-        Older Argosy releases skip those commands, so such a member's data would diverge.
-        """
-
     async def read_barrier(self) -> None:
         """Wait until this member has applied all earlier commits. Raises EtcdError (UNAVAILABLE) if it cannot."""
 

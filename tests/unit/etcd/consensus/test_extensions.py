@@ -5,7 +5,6 @@ import asyncio
 import msgspec
 import pytest
 
-from argosy.etcd.consensus import messages
 from argosy.etcd.errors import EtcdError, UnknownCommandError
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage import snapshot
@@ -48,7 +47,6 @@ async def test_users_replicate_to_every_member_and_raise_the_storage_format() ->
         "nothing that they do not know"
     )
     first = cluster.members["m1"]
-    await first.require_extension_support()
     await first.propose(CommandKind.USER_ADD, USER)
     await cluster.wait_for_convergence()
     while not all(member._snapshots.has_extended_format for member in cluster.members.values()):
@@ -65,32 +63,6 @@ async def test_users_replicate_to_every_member_and_raise_the_storage_format() ->
     await cluster.close()
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-@scene(virtual_time)
-async def test_first_extended_command_requires_every_member_to_be_running(*, is_older: bool) -> None:
-    cluster, _ = await start_cluster()
-    first, last = cluster.members["m1"], cluster.members["m3"]
-    if is_older:
-
-        async def answer(peer: str, ask: messages.PeerRequest) -> None:
-            refusal = messages.PeerResponse(ask.number, False, 0, f"unknown question {ask.what!r}")
-            last._peers.send(peer, messages.encode(refusal))
-
-        last._peer_requests.handle_request = answer  # type: ignore[method-assign]
-    else:
-        await cluster.kill("m3")
-    with pytest.raises(EtcdError, match="member m3 must be running"):
-        await first.require_extension_support()
-    if not is_older:
-        cluster.boot("m3")
-        await cluster.wait_for_convergence()
-        await first.require_extension_support()
-        await first.propose(CommandKind.USER_ADD, USER)
-        await cluster.kill("m3")
-        await first.require_extension_support()
-    await cluster.close()
-
-
 @scene(virtual_time)
 async def test_unknown_command_from_a_newer_release_stops_the_member() -> None:
     cluster, _ = await start_cluster()
@@ -103,13 +75,7 @@ async def test_unknown_command_from_a_newer_release_stops_the_member() -> None:
 
 
 @scene(virtual_time)
-async def test_first_extended_command_waits_for_a_member_that_is_still_connecting() -> None:
-    """A new cluster serves requests as soon as a majority is connected."""
+async def test_the_probe_of_release_0_7_0_is_confirmed() -> None:
     cluster, _ = await start_cluster()
-    await cluster.kill("m3")
-    while "m3" in cluster.members["m1"]._admission._linked:
-        await asyncio.sleep(0.1)
-    asyncio.get_running_loop().call_later(1, cluster.boot, "m3")
-    await cluster.members["m1"].require_extension_support()
-    assert "m3" in cluster.tasks
+    assert await cluster.members["m1"]._peer_requests.request("extensions", 0, "m2") == 1
     await cluster.close()
