@@ -30,8 +30,8 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Resource
     from argosy.deploy.supervisor.supervisor import Supervisor
+    from argosy.sdk.resource import Resource
 
 PERIOD_S: Final = 1.0
 """The interval between looks at the processes."""
@@ -134,7 +134,6 @@ class ComponentPublisher:
         supervisor = self._supervisor
         self._listed_for = supervisor.process_specs
         listed = list_components(supervisor.config, supervisor.topology, supervisor.process_specs.values())
-        listed = [each for each in listed if not (each.node and self._has_older_controllers)]
         old = {name: (listen_address(each.spec), each.node_ip) for name, each in self._components.items()}
         self._components = {each.spec.name: each for each in listed}
         self._trackers = {
