@@ -20,16 +20,8 @@ from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import retries
 from argosy.sdk.builtin_resources import BuiltinResources
-from argosy.sdk.caller import CALL_TIMEOUT_S as CALL_TIMEOUT_S
-from argosy.sdk.caller import SERVICE as SERVICE
-from argosy.sdk.caller import STATUS_KEY as STATUS_KEY
-from argosy.sdk.caller import Response
-from argosy.sdk.conflicts import retry_conflicts as retry_conflicts
-from argosy.sdk.resource import Event as Event
-from argosy.sdk.resource import EventType as EventType
-from argosy.sdk.resource import ObjectList as ObjectList
-from argosy.sdk.resource import PatchType as PatchType
-from argosy.sdk.resource import Resource as Resource
+from argosy.sdk.caller import CALL_TIMEOUT_S, SERVICE, STATUS_KEY, Response
+from argosy.sdk.resource import Resource
 from argosy.sdk.traffic import WriteTracker
 from argosy.wire.grpc_forks import is_grpc_usable
 from argosy.wire.grpc_network import GrpcNetwork

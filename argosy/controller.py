@@ -24,13 +24,14 @@ from typing import ClassVar, Generic, NamedTuple, TypeVar
 
 from argosy import logs
 from argosy.access_warnings import warnings_of
-from argosy.client import Client, Resource
+from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.tasks import background
 from argosy.work_queue import WorkQueue, run_workers
 

@@ -19,22 +19,23 @@ from typing import Final, Protocol
 
 from argosy import logs
 from argosy.access_warnings import AccessTracker
-from argosy.client import Client, Event, EventType, ObjectList, Resource
+from argosy.client import Client
 from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.sdk import retries
-from argosy.sdk.listing.cache import NAMESPACE_INDEX as NAMESPACE_INDEX
-from argosy.sdk.listing.cache import OWNER_INDEX as OWNER_INDEX
-from argosy.sdk.listing.cache import Cache as Cache
-from argosy.sdk.listing.cache import IndexFunction as IndexFunction
-from argosy.sdk.listing.cache import Keys as Keys
-from argosy.sdk.listing.cache import Objects as Objects
-from argosy.sdk.listing.cache import by_label as by_label
-from argosy.sdk.listing.cache import by_namespace as by_namespace
-from argosy.sdk.listing.cache import by_owner_uid as by_owner_uid
+from argosy.sdk.listing.cache import (
+    NAMESPACE_INDEX,
+    OWNER_INDEX,
+    Cache,
+    IndexFunction,
+    Keys,
+    Objects,
+)
 from argosy.sdk.listing.selection import Selection, field_selector, label_selector
+from argosy.sdk.resource import Resource
+from argosy.sdk.results import Event, EventType, ObjectList
 from argosy.sdk.writing.partial_objects import reduce_to_metadata
 from argosy.tasks import background
 from argosy.tasks.slices import SLICE_ITEMS, consume_in_slices

@@ -24,7 +24,8 @@ from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.etcd.storage import lost_files
 from argosy.etcd.storage.record_disk import RecordingDisk
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
-from argosy.etcd.storage.wal import WalCorrupt, WalFailed, WalOwnerMismatch
+from argosy.etcd.storage.wal import WalFailed
+from argosy.etcd.storage.wal_format import WalCorrupt, WalOwnerMismatch
 from argosy.host import Host, real_host
 from argosy.wire.http2 import server as _server  # noqa: F401  # as argosy/daemon/entry.py has it
 

@@ -19,7 +19,8 @@ from argosy.etcd.storage.manifest import ManifestFile
 from argosy.etcd.storage.mirrored_file import PATH_ERRORS
 from argosy.etcd.storage.recovery import align_wal_with_snapshot
 from argosy.etcd.storage.snapshot import SnapshotCorrupt, SnapshotManager
-from argosy.etcd.storage.wal import Wal, WalCorrupt
+from argosy.etcd.storage.wal import Wal
+from argosy.etcd.storage.wal_format import WalCorrupt
 from argosy.etcd.storage.writers import SubmitDiskJob
 from argosy.host import Disk
 

@@ -15,12 +15,13 @@ import jsonpatch
 import orjson
 
 from argosy.api_types import empty_values
-from argosy.client import SERVICE, STATUS_KEY, Client
+from argosy.client import Client
 from argosy.host import Host
 from argosy.objects import conditions, errors, generate, meta, selectors
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import SERVICE, STATUS_KEY
 from argosy.wire.rpc import Call, Code, Methods, Network, RpcError
 
 GRACEFULLY_DELETED_RESOURCE = "pods"

@@ -13,8 +13,7 @@ import typer
 
 from argosy.base.errors import describe_error
 from argosy.base.terminal import sanitize_text
-from argosy.base.well_known import CLUSTER_NAME_ENV_VAR as CLUSTER_NAME_ENV_VAR
-from argosy.base.well_known import KUBECONFIG_ENV_VAR
+from argosy.base.well_known import CLUSTER_NAME_ENV_VAR, KUBECONFIG_ENV_VAR
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
@@ -144,7 +143,7 @@ def version_line() -> str:
     """Return the line that `argosy --version` prints."""
     from importlib.metadata import version
 
-    from argosy.control_plane.apiserver.types.schema.catalog import KUBERNETES_VERSION
+    from argosy.base.well_known import KUBERNETES_VERSION
 
     return f"argosy {version('argosy')}, with the API of Kubernetes {KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}"
 

@@ -12,7 +12,8 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.sdk.resource import EventType, Resource
+    from argosy.sdk.resource import Resource
+    from argosy.sdk.results import EventType
     from argosy.sdk.sync_handles import SyncResource
 
 T = TypeVar("T", bound=Model)

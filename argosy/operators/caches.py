@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from argosy.client import Client, Resource
+from argosy.client import Client
 from argosy.controller import ResourceName
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory, Source
@@ -19,6 +19,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.operators.resource_types import ResourceLike, ResourceType, resolve
 from argosy.operators.watches import Watch
+from argosy.sdk.resource import Resource
 
 Types = Mapping[tuple[str, str], ResourceType]
 """The resources that an operator watches, by group and plural name."""

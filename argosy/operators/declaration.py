@@ -9,8 +9,9 @@ from typing import Any
 from argosy.controller import Controller
 from argosy.custom_resources import CustomResource
 from argosy.operators.reconcile_loop import controller_for
-from argosy.operators.reconciler import Permission, Reconciler, Watch, all_watches
+from argosy.operators.reconciler import Permission, Reconciler, all_watches
 from argosy.operators.resource_types import resolve
+from argosy.operators.watches import Watch
 from argosy.operators.webhooks.handlers import Webhooks
 
 

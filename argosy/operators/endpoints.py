@@ -16,7 +16,7 @@ from argosy.daemon import exposition
 from argosy.daemon.exposition import MetricLines, render_family
 from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.operators.options import HTTP_PORT, join_address, listen, split_address
-from argosy.wire.http import describe_connection_error
+from argosy.streaming.http1 import describe_connection_error
 
 log = logs.get("argosy.operator")
 

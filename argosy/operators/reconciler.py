@@ -28,8 +28,7 @@ from argosy.operators import field_ownership, status
 from argosy.operators.caches import Cached, ReconcilerCaches
 from argosy.operators.resource_types import AnyObject, ResourceLike, as_dict, metadata_of
 from argosy.operators.user_code import UserCode, is_async
-from argosy.operators.watches import EventFilter, declared
-from argosy.operators.watches import Watch as Watch
+from argosy.operators.watches import EventFilter, Watch, declared
 
 if TYPE_CHECKING:
     from argosy.sync_client import SyncClient

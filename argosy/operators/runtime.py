@@ -34,11 +34,11 @@ from argosy.operators import endpoints, threads
 from argosy.operators.caches import OperatorInformers
 from argosy.operators.declaration import Declaration
 from argosy.operators.options import OperatorOptions
-from argosy.operators.reconciler import Watch
 from argosy.operators.resource_types import ResourceType, resolve
 from argosy.operators.term import Term, Unsaved
 from argosy.operators.user_code import UserCode, is_async
 from argosy.operators.watchdog import Watchdog
+from argosy.operators.watches import Watch
 from argosy.operators.webhooks import configurations, leftovers
 from argosy.operators.webhooks.server import WebhookServer
 from argosy.tasks import background

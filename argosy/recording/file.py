@@ -15,11 +15,7 @@ from typing import BinaryIO, Final
 import msgspec
 
 from argosy.recording import line_types, private_files
-from argosy.recording.file_format import FORMAT_VERSION as FORMAT_VERSION
-from argosy.recording.file_format import RecordingError as RecordingError
-from argosy.recording.file_format import RecordingLine as RecordingLine
-from argosy.recording.file_format import encode_line as encode_line
-from argosy.recording.file_format import validate_header as validate_header
+from argosy.recording.file_format import RecordingError, RecordingLine, encode_line, validate_header
 
 CHUNK_BYTES: Final = 256 << 10
 MAX_LINE_BYTES: Final = 64 << 20

@@ -16,7 +16,7 @@ import msgspec
 
 from argosy.objects.types import JsonObject
 from argosy.recording import credentials, secret_values
-from argosy.recording.credentials import REDACTED as REDACTED
+from argosy.recording.credentials import REDACTED
 from argosy.recording.secret_forms import MIN_SECRET_CHARS
 from argosy.recording.text_redaction import LineRedactor, redact_key_tail, redact_text
 

@@ -18,8 +18,7 @@ import orjson
 
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.process import Process as Process
-from argosy.sdk.process import stream_messages
+from argosy.sdk.process import Process, stream_messages
 from argosy.sdk.resource import Resource
 from argosy.streaming.remotecommand import STDERR, STDOUT
 from argosy.tasks import background

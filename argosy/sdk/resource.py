@@ -20,11 +20,7 @@ from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
 from argosy.sdk.decoding import collector_paused, older_collections_postponed
 from argosy.sdk.listing import pager
 from argosy.sdk.listing.selection import Selection, deletion_selectors, field_selector, label_selector
-from argosy.sdk.results import EVENT_TYPES, page_from_json
-from argosy.sdk.results import Event as Event
-from argosy.sdk.results import EventType as EventType
-from argosy.sdk.results import ObjectList as ObjectList
-from argosy.sdk.targets import checked_name as checked_name
+from argosy.sdk.results import EVENT_TYPES, Event, ObjectList, page_from_json
 from argosy.sdk.writing import partial_objects, write_log
 from argosy.sdk.writing.encoding import build_delete_options, encode_json
 

@@ -505,7 +505,7 @@ class Cluster(BaseCluster):
     def _read_recording(self, since_s: float, title: str, extra_lines: Sequence[JsonObject]) -> list[JsonObject]:
         from argosy.deploy.lifecycle import recording
         from argosy.deploy.spec.layout import Layout
-        from argosy.recording.file import RecordingError
+        from argosy.recording.file_format import RecordingError
 
         if not recording.is_recording(layout := Layout(self.name)):
             raise RecordingError("recording was not enabled")

@@ -12,7 +12,8 @@ from argosy.testing import kubectl_get
 from argosy.testing.kubectl_get import GetQuery, ResourceTarget
 
 if TYPE_CHECKING:
-    from argosy.client import Client, Resource
+    from argosy.client import Client
+    from argosy.sdk.resource import Resource
 
 NOW_GRACE_PERIOD_S: Final = 1
 """The grace period of `--now`."""

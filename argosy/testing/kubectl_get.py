@@ -15,13 +15,14 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from argosy import discovery
-from argosy.client import EventType
 from argosy.objects import durations, errors, field_selectors, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.results import EventType
 from argosy.testing.failures import CommandFailed
 
 if TYPE_CHECKING:
-    from argosy.client import Client, Resource
+    from argosy.client import Client
+    from argosy.sdk.resource import Resource
 
 MAX_WATCHES: Final = 8
 """The maximum number of watches that `wait_for_change` opens. Further origins are treated as unchanged."""

@@ -11,7 +11,8 @@ from argosy.objects.types import JsonObject
 from argosy.sdk.listing.selection import Selection
 from argosy.sdk.loop_thread import SyncStream
 from argosy.sdk.pods import Pods
-from argosy.sdk.resource import Event, ObjectList, PatchType, Resource
+from argosy.sdk.resource import PatchType, Resource
+from argosy.sdk.results import Event, ObjectList
 from argosy.sdk.sync_handles import SyncPods, SyncResource
 
 T = TypeVar("T")

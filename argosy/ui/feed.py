@@ -13,8 +13,7 @@ import msgspec
 from argosy.base.errors import UserError
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
-from argosy.recording import file
-from argosy.recording.file import RecordingLine
+from argosy.recording.file_format import RecordingLine, encode_line
 from argosy.recording.follower import MERGE_DELAY_S
 from argosy.recording.history import resolve_patches
 from argosy.recording.line_converter import update_current_state
@@ -103,7 +102,7 @@ class TimelineFeed:
 
         Return its encoded size in bytes, or 0 for the first chunk, which does not count towards `MAX_UPDATE_BYTES`.
         """
-        encoded = file.encode_line(part)
+        encoded = encode_line(part)
         with self._changed:
             if is_first:
                 self._first, self._parts = self._first + len(self._parts), []

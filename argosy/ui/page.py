@@ -13,7 +13,8 @@ from importlib import resources
 
 from argosy.base import terminal
 from argosy.recording import private_files
-from argosy.recording.file import Path, RecordingLine
+from argosy.recording.file import Path
+from argosy.recording.file_format import RecordingLine
 from argosy.recording.history import resolve_patches
 from argosy.ui.story.packs import to_gzip_base64
 from argosy.ui.story.story import TimelineBuilder

@@ -17,7 +17,7 @@ from typing import Protocol
 from urllib.parse import quote, urlsplit
 
 from argosy.streaming import http1
-from argosy.streaming.http1 import describe_connection_error as describe_connection_error
+from argosy.streaming.http1 import describe_connection_error
 from argosy.streaming.pipe import CHUNK_BYTES
 from argosy.wire.renewed_tls import ReloadingTlsContext
 

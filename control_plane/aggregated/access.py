@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.client import Client
-from argosy.control_plane.aggregated.calls import Place, User
-from argosy.daemon.reviews import AccessReviewer
+from argosy.control_plane.aggregated.calls import Place
+from argosy.daemon.reviews import AccessReviewer, User
 from argosy.host import Clock
 from argosy.objects import errors
 

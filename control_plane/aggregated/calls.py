@@ -10,8 +10,7 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import unquote
 
-from argosy.daemon.reviews import ANONYMOUS_USER as ANONYMOUS_USER
-from argosy.daemon.reviews import User as User
+from argosy.daemon.reviews import User
 from argosy.kinds.kind import AGE_COLUMN, NAME_COLUMN, Column
 
 _VERB_BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}

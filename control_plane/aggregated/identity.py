@@ -19,8 +19,7 @@ import orjson
 
 from argosy import logs
 from argosy.client import Client
-from argosy.control_plane.aggregated.calls import ANONYMOUS_USER, User
-from argosy.daemon.reviews import TokenReviewer, bearer_token, user_from_certificate
+from argosy.daemon.reviews import ANONYMOUS_USER, TokenReviewer, User, bearer_token, user_from_certificate
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.objects.errors import ApiError

@@ -15,8 +15,9 @@ from aiohttp import web
 from argosy import logs
 from argosy.control_plane.aggregated import documents
 from argosy.control_plane.aggregated.access import Access
-from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersion, Place, User, parse, verb_of
+from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersion, Place, parse, verb_of
 from argosy.control_plane.aggregated.identity import Trust
+from argosy.daemon.reviews import User
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.objects.errors import ApiError

@@ -54,9 +54,10 @@ from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolv
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.leases import LeasePool
 from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSyncer
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
 from argosy.daemon.counted_http import InstrumentedHttpClient

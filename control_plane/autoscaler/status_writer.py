@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from argosy.client import Resource
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 MAX_ATTEMPTS: Final = 5
 

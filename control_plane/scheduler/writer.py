@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from argosy import logs
-from argosy.client import Client, PatchType
+from argosy.client import Client
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import PREEMPTION_REASON
 from argosy.event_series import EventSeriesRecorder
@@ -22,6 +22,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError, unavailable
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 from argosy.tasks import background
 
 log = logs.get("scheduler.writer")

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.processes import read_start_ticks
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.linux import cgroups, children, netns
@@ -144,7 +145,7 @@ class LocalCluster:
             pid = map_to_host_pids(init_pid).get(inner.get(found.name.partition("/")[2], 0), 0)
         else:
             pid = children.read_recorded_children(self.layout.children_file).get(found.name, 0)
-        ticks = children.read_start_ticks(pid) if pid else 0
+        ticks = read_start_ticks(pid) if pid else 0
         if not ticks:
             raise FaultError(f"{found.name} is not running")
         return pid, ticks
@@ -161,7 +162,7 @@ class LocalCluster:
             return [(pid, ticks)]
         else:
             pids = [pid, *list_descendant_pids(pid)]
-        seen = {item: children.read_start_ticks(item) for item in pids}
+        seen = {item: read_start_ticks(item) for item in pids}
         return [(item, start) for item, start in sorted(seen.items()) if start]
 
 

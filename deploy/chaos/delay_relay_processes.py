@@ -12,6 +12,7 @@ from typing import Final
 
 import msgspec
 
+from argosy.base.processes import is_still_running
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.link_shaping import LinkShaping
 from argosy.deploy.linux import children, netns
@@ -41,7 +42,7 @@ def relay_pid(layout: Layout, member: str) -> int:
     """Return the PID of the relay of a LAN host, or 0 if none is running."""
     with contextlib.suppress(OSError, ValueError, KeyError), open(_record_path(layout, member), "rb") as file:
         record = json.load(file)
-        return int(record["pid"]) if children.is_still_running(record["pid"], record["ticks"]) else 0
+        return int(record["pid"]) if is_still_running(record["pid"], record["ticks"]) else 0
     return 0
 
 

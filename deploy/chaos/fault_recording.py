@@ -10,7 +10,7 @@ from argosy.deploy.chaos.kinds import get_fault_kind
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
 from argosy.recording import control_socket, recording_dir
-from argosy.recording.file import RecordingError, RecordingLine, encode_line
+from argosy.recording.file_format import RecordingError, RecordingLine, encode_line
 
 REPORT_TIMEOUT_S: Final = 1.0
 

@@ -16,6 +16,7 @@ from typing import Final
 
 from argosy import logs
 from argosy.base.errors import UserError
+from argosy.base.processes import is_still_running
 from argosy.deploy.chaos import fault_recording, journal, lapses, links, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
@@ -203,7 +204,7 @@ def _stop_healer(layout: Layout, fault: Fault) -> None:
         with open(_healer_file(layout, fault), encoding="ascii") as file:
             pid, ticks = (int(word) for word in file.read().split())
         os.unlink(_healer_file(layout, fault))
-        if pid != os.getpid() and children.is_still_running(pid, ticks):
+        if pid != os.getpid() and is_still_running(pid, ticks):
             os.kill(pid, signal.SIGTERM)
 
 

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from argosy import versions
 from argosy.base.ip_families import format_url_host
+from argosy.base.well_known import DEFAULT_CLUSTER_NAME
 from argosy.config_file.documents import Document, FieldPath
 from argosy.config_file.schema import (
     BooleanType,
@@ -29,7 +30,7 @@ from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.kubeadm import KubeadmPatchReader
 from argosy.deploy.config.kubeadm_patches import KUBELET, Patch, PatchParser, PatchText
 from argosy.deploy.spec.cluster import CONTROL_PLANE_LABEL, PROXY_MODES, Mount
-from argosy.deploy.spec.layout import DEFAULT_CLUSTER_NAME, check_cluster_name
+from argosy.deploy.spec.layout import check_cluster_name
 from argosy.deploy.spec.node_names import check_node_name
 
 API_VERSION: Final = "kind.x-k8s.io/v1alpha4"

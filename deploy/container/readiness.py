@@ -10,7 +10,7 @@ from typing import Final
 
 from argosy.base import well_known
 from argosy.base.errors import UserError
-from argosy.deploy.linux import children
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.spec import admin_kubeconfig, cluster
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
@@ -30,7 +30,7 @@ def mark_ready(name: str) -> None:
     """Record that this process has started the cluster `name`."""
     _ready_file().parent.mkdir(parents=True, exist_ok=True)
     # The start time tells this life of the container from one that `docker kill` ended, whose files remain.
-    process = f"{os.getpid()} {children.read_start_ticks(os.getpid())}"
+    process = f"{os.getpid()} {read_start_ticks(os.getpid())}"
     for path, text in ((well_known.CONTAINER_CLUSTER_FILE, name), (str(_ready_file()), process)):
         with atomic_file.open_for_replace(path, 0o644) as file:
             file.write(text.encode())
@@ -47,7 +47,7 @@ def has_started() -> bool:
         pid, ticks = map(int, _ready_file().read_text("ascii").split())
     except (FileNotFoundError, ValueError):
         return False
-    return children.read_start_ticks(pid) == ticks
+    return read_start_ticks(pid) == ticks
 
 
 def check_health() -> None:

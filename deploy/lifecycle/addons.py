@@ -37,7 +37,7 @@ from argosy.deploy.spec.addon_list import (
     ObjectReference,
 )
 from argosy.deploy.spec.addon_objects import is_managed_by_argosy
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import conditions, load_balancer, meta
 from argosy.objects.errors import ApiError
@@ -126,7 +126,7 @@ def remove_addons(layout: Layout, unwanted: Sequence[Addon], change: unfinished.
 
 def _running(layout: Layout) -> ClusterConfig:
     """Return the configuration of a running cluster. Raises ConfigError or NotRunningError."""
-    config = launch.require_config(layout)
+    config = require_config(layout)
     control_socket.call(layout, "ping", timeout_s=time_limits.step_timeout_s(5.0))
     return config
 

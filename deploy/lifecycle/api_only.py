@@ -15,7 +15,7 @@ from typing import Final
 
 from argosy.base.descriptors import wait_readable
 from argosy.base.well_known import SAFE_PATH_ENV
-from argosy.deploy.lifecycle import cleanup, control_socket, launch
+from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import losses, transitions
 from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.linux import netns, time_limits
@@ -23,6 +23,7 @@ from argosy.deploy.machine import preflight
 from argosy.deploy.spec import cluster, log_directory, run_directory
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.log_directory import delete_stale_logs
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
 from argosy.host import real_host
 
@@ -56,7 +57,7 @@ class PendingControlPlane:
         self._layout = layout
         self._is_released = False
         self._link, theirs = socket.socketpair()
-        cleanup.delete_stale_logs(layout)
+        delete_stale_logs(layout)
         os.makedirs(layout.state_dir, mode=0o700, exist_ok=True)
         log_directory.create_log_dir(layout)
         run_directory.create_run_dir(layout)

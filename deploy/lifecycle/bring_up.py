@@ -17,12 +17,11 @@ from typing import Final, TypeVar
 
 import orjson
 
-from argosy import client as sdk
 from argosy.base import component_pods
 from argosy.base.errors import UserError
 from argosy.base.ip_families import ip_family, join_host_port
-from argosy.base.well_known import REAL_NODES_SELECTOR
-from argosy.client import Client, EventType
+from argosy.base.well_known import HOLLOW_LABEL, REAL_NODES_SELECTOR
+from argosy.client import Client
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
 from argosy.deploy.join.cluster_info import ClusterInfo, ResourceObject
@@ -31,7 +30,7 @@ from argosy.deploy.linux import time_limits
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec import addon_objects, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, HOLLOW_LABEL, Layout
+from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, Layout
 from argosy.deploy.spec.topology import DnsLocation
 from argosy.objects import meta, snapshots
 from argosy.objects.endpoint_slice import BUILT_IN_MANAGER, DNS_SLICE_NAME, MANAGED_BY_LABEL, SERVICE_NAME_LABEL
@@ -39,6 +38,8 @@ from argosy.objects.errors import ApiError, unavailable
 from argosy.objects.types import JsonObject
 from argosy.pod_network import third_party_cni
 from argosy.scheduling import taints
+from argosy.sdk.resource import Resource
+from argosy.sdk.results import EventType
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Tls
 
@@ -342,7 +343,7 @@ async def _publish(api: Client, info: ClusterInfo) -> bool:
     return True
 
 
-async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = True) -> bool:
+async def _create(resource: Resource, obj: JsonObject, *, corrects: bool = True) -> bool:
     """Create an object unless it exists, and return True, which tells `retry_until_done` to stop. Raises ApiError.
 
     With `corrects`, update an existing object's addresses and ports, which a restore or an upgrade may have left

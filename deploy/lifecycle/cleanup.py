@@ -52,6 +52,7 @@ from typing import Final
 
 from argosy.base import portable_processes, syscalls
 from argosy.base.errors import UserError
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.images.store import entries
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
@@ -60,7 +61,6 @@ from argosy.deploy.nodes import disks, loop_devices, mount_leftovers
 from argosy.deploy.spec import cluster, log_directory, ownership
 from argosy.deploy.spec.entries import Area
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.log_directory import delete_stale_logs as delete_stale_logs
 from argosy.deploy.spec.ownership import Contents
 from argosy.deploy.spec.processes import is_supervisor
 from argosy.files import mounts
@@ -292,7 +292,7 @@ def recorded_child_pids(layout: Layout) -> set[int]:
 
 def _belongs(pid: int, layout: Layout, namespaces: set[int]) -> bool:
     """Return whether a process belongs to the cluster, by its network namespace or its command line."""
-    if children.read_start_ticks(pid) == 0:
+    if read_start_ticks(pid) == 0:
         return False
     with contextlib.suppress(OSError):
         if os.stat(f"/proc/{pid}/ns/net").st_ino in namespaces:

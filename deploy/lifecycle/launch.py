@@ -11,14 +11,14 @@ from dataclasses import replace
 from typing import Any, Final, Literal
 
 from argosy.base.errors import UserError
+from argosy.base.processes import read_start_ticks
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import control_socket, systemd
 from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
-from argosy.deploy.linux import children, locks, time_limits
+from argosy.deploy.linux import locks, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec import cluster, log_directory, node_stop, run_directory
-from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
-from argosy.deploy.spec.cluster import require_config as require_config
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 from argosy.deploy.spec.shared_directory import create_in, create_state_dir
@@ -125,13 +125,13 @@ def read_state(layout: Layout) -> Literal["running", "stopping", "stopped"]:
 def write_cluster_files(config: ClusterConfig, layout: Layout) -> None:
     """Write what must be on disk before the first process starts, such as the configuration and certificates."""
     from argosy.deploy.images import local_registry
-    from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.lifecycle.crash_safety import losses
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.network.network import build_topology
+    from argosy.deploy.spec.log_directory import delete_stale_logs
 
     create_state_dir(layout)
-    cleanup.delete_stale_logs(layout)
+    delete_stale_logs(layout)
     run_directory.create_run_dir(layout)
     log_directory.create_log_dir(layout)
     cluster.save_config(config, layout)
@@ -273,7 +273,7 @@ def _end_supervisor(layout: Layout, *, remove: bool, within_s: float = STOP_TIME
     `remove` tells the supervisor that the cluster is being deleted. Raises ControlError.
     """
     pid = int(control_socket.call(layout, "stop", timeout_s=time_limits.step_timeout_s(5.0), remove=remove)["pid"])
-    return wait_until(lambda: children.read_start_ticks(pid) == 0, within_s, SLOW_POLL_S)
+    return wait_until(lambda: read_start_ticks(pid) == 0, within_s, SLOW_POLL_S)
 
 
 def apply_config(config: ClusterConfig, layout: Layout) -> None:

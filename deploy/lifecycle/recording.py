@@ -13,17 +13,17 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy.base.well_known import HOLLOW_LABEL, cluster_name_flag
 from argosy.deploy.lifecycle import recording_users
 from argosy.deploy.linux import locks
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.known_secrets import load_secret_values
-from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
+from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
 from argosy.host import RealClock
 from argosy.recording import control_socket, file, follower, recording_dir
-from argosy.recording.file import RecordingError, RecordingLine
+from argosy.recording.file_format import RecordingError, RecordingLine
 from argosy.recording.recording_dir import DEFAULT_LIMIT_BYTES, MACHINE_PART, MIN_LIMIT_BYTES, RecordingSettings
 
 SAVED_MARKER_FILE: Final = "saved"

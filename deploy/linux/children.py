@@ -17,9 +17,7 @@ from typing import Final
 
 from argosy.base import syscalls
 from argosy.base.errors import UserError
-from argosy.base.processes import is_still_running as is_still_running
-from argosy.base.processes import read_start_ticks as read_start_ticks
-from argosy.base.processes import read_stat
+from argosy.base.processes import is_still_running, read_start_ticks, read_stat
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.linux.polling import wait_until
 from argosy.files.log_rotation import open_process_log

@@ -13,9 +13,8 @@ from argosy.base.well_known import POD_BRIDGE, STATE_ROOT, is_in_rootless_cluste
 from argosy.deploy.linux import ipvs_support, netns, privileges
 from argosy.deploy.machine.checks import all as checks
 from argosy.deploy.machine.checks import disk
-from argosy.deploy.machine.checks.disk import MIN_FREE_BYTES as MIN_FREE_BYTES
-from argosy.deploy.machine.checks.disk import file_system_type as file_system_type
-from argosy.deploy.machine.checks.ports import is_port_free as is_port_free
+from argosy.deploy.machine.checks.disk import file_system_type
+from argosy.deploy.machine.checks.ports import is_port_free
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 from argosy.deploy.network import machine_firewall, machine_network, pod_bridge, segments
 from argosy.deploy.nodes.loop_devices import LOOP_CONTROL

@@ -32,7 +32,8 @@ from argosy.pod_network.plan import build_peer, peer_from_node
 from argosy.pod_network.pod_routes import ControlPlaneRoutes
 
 if TYPE_CHECKING:
-    from argosy.client import Client, Resource
+    from argosy.client import Client
+    from argosy.sdk.resource import Resource
 
 RETRY_DELAY_S: Final = 1.0
 SOCKET_POLL_S: Final = 0.1

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base import syscalls, well_known
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.linux import cgroups, children
 from argosy.deploy.linux.locks import lock_directory
 from argosy.deploy.linux.netns import NETNS_DIR
@@ -113,7 +114,7 @@ def _list_members(layout: Layout) -> list[int]:
             if children.shares_namespace(pid, "pid"):
                 marker = Path(f"/proc/{pid}/root{well_known.ROOTLESS_MARKER_FILE}").read_bytes()
                 found += [pid] if marker == os.fsencode(layout.state_dir) else []
-    return sorted(found, key=lambda pid: (children.read_start_ticks(pid), pid))
+    return sorted(found, key=lambda pid: (read_start_ticks(pid), pid))
 
 
 def _join(member: int) -> bool:

@@ -14,9 +14,13 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.base.ip_families import IPV4
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME as DEFAULT_CLUSTER_NAME
-from argosy.base.well_known import HOLLOW_LABEL as HOLLOW_LABEL
-from argosy.base.well_known import IMAGE_STORE_DIR, LOGS_ROOT, RUN_ROOT, STATE_ROOT, SYSTEM_STATE_ROOT
+from argosy.base.well_known import (
+    IMAGE_STORE_DIR,
+    LOGS_ROOT,
+    RUN_ROOT,
+    STATE_ROOT,
+    SYSTEM_STATE_ROOT,
+)
 from argosy.deploy.spec.entries import Area, Declaration, Entries, Entry
 
 STATE, RUN, CACHE, IMAGES = Area.STATE, Area.RUN, Area.CACHE, Area.IMAGES

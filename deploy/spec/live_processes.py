@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base import portable_processes, syscalls
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.linux import children
 from argosy.deploy.spec.layout import Layout
 
@@ -31,7 +32,7 @@ def find_main_pid(layout: Layout) -> int:
     """Return the PID of the supervisor or of an API-only cluster's process, or 0 if neither runs."""
     found = [pid for pid, name in list_by_log(layout).items() if name in _MAIN_LOGS]
     # A child has its parent's command line between fork and exec.
-    return min(found, key=lambda pid: (children.read_start_ticks(pid), pid), default=0)
+    return min(found, key=lambda pid: (read_start_ticks(pid), pid), default=0)
 
 
 def find_lost_socket(layout: Layout, pids: Iterable[int]) -> str:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.base.ip_families import IPV6, is_ip_address, join_host_port
+from argosy.base.well_known import HOLLOW_LABEL
 from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -19,7 +20,6 @@ from argosy.deploy.spec.layout import (
     CLUSTER_DOMAIN,
     CONTROLLERS_PORT,
     EXTERNALGRPC_PORT,
-    HOLLOW_LABEL,
     KUBELET_PORT,
     SCHEDULER_PORT,
     UPLINK_CIDRS,

@@ -12,6 +12,7 @@ import signal
 from collections.abc import Collection, Iterable, Sequence
 
 from argosy import logs
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
@@ -61,6 +62,6 @@ def _pids() -> list[int]:
 
 def _is_marked(pid: int, marks: Iterable[Sequence[str]]) -> bool:
     line = children.read_command_line(pid)
-    return children.read_start_ticks(pid) != 0 and any(
+    return read_start_ticks(pid) != 0 and any(
         list(mark) == line[at : at + len(mark)] for mark in marks for at in range(len(line)) if line[at] == mark[0]
     )

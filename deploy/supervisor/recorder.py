@@ -24,7 +24,7 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.log_tails import ContainerLogTailer
 from argosy.deploy.supervisor.unit import Unit
 from argosy.recording import control_socket
-from argosy.recording.file import RecordingLine, encode_line
+from argosy.recording.file_format import RecordingLine, encode_line
 from argosy.recording.part import PartWriter
 from argosy.recording.recording_dir import LOGS_PART, MACHINE_PART
 from argosy.tasks import background

@@ -35,9 +35,10 @@ from typing import Final, NoReturn
 
 from argosy.base import syscalls
 from argosy.base.descriptors import wait_readable
+from argosy.base.processes import read_start_ticks
 from argosy.daemon import fork as forked
 from argosy.daemon.fast_imports import hide_system_ca_certs
-from argosy.deploy.linux import children, time_limits
+from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.children import RunningProcess, SpawnError
 from argosy.deploy.nodes import boot
 from argosy.deploy.supervisor.heap_holes import fill_heap_holes
@@ -123,7 +124,7 @@ class Zygote:
                 answer = json.loads(self._link.recv(MAX_MESSAGE_BYTES))
                 pid = int(answer["pid"])
                 numbers = dict(zip(names, answer["sockets"], strict=True))
-                return RunningProcess(pid, children.read_start_ticks(pid), syscalls.pidfd_open(pid), numbers)
+                return RunningProcess(pid, read_start_ticks(pid), syscalls.pidfd_open(pid), numbers)
             except (OSError, ValueError, KeyError) as error:
                 self._end()
                 raise SpawnError(f"{forked.module_from_command(arguments)}: cannot fork: {error!r}") from None

@@ -18,7 +18,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from argosy import versions
-from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, DefinitionCatalog, ref_name
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog, ref_name
+from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION
 from argosy.kinds import BUILTIN_KINDS
 from argosy.objects.types import JsonObject
 from argosy.sdk.builtin_resources import BuiltinResources
@@ -48,7 +49,8 @@ from typing import Generic, Self, TypeVar, overload
 from argosy import typed
 from argosy.objects.types import JsonObject
 from argosy.sdk.loop_thread import SyncStream
-from argosy.sdk.resource import Event, ObjectList, PatchType
+from argosy.sdk.resource import PatchType
+from argosy.sdk.results import Event, ObjectList
 from argosy.sdk.listing.selection import Selection
 {{imports}}
 

@@ -22,7 +22,8 @@ from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE, RESTORED_INDEX
 from argosy.etcd.storage.identity import read_member_identity
 from argosy.etcd.storage.manifest import ManifestFile
 from argosy.etcd.storage.snapshot import SnapshotCorrupt, read_snapshot
-from argosy.etcd.storage.wal import Wal, WalCorrupt
+from argosy.etcd.storage.wal import Wal
+from argosy.etcd.storage.wal_format import WalCorrupt
 
 READ_ATTEMPTS: Final = 3
 """A running member that writes during a read can make its files look damaged once, but hardly every time."""

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from argosy import logs
 from argosy.etcd.storage.snapshot import SnapshotHeader, boundary_entries
-from argosy.etcd.storage.wal import Wal, WalCorrupt
+from argosy.etcd.storage.wal import Wal
+from argosy.etcd.storage.wal_format import WalCorrupt
 
 log = logs.get("etcd.recovery")
 

@@ -41,11 +41,11 @@ from argosy.etcd.storage.wal_format import (
     TRUNCATE,
     Loader,
     Segment,
+    WalCorrupt,
+    WalOwnerMismatch,
     encode_group,
     parse_record,
 )
-from argosy.etcd.storage.wal_format import WalCorrupt as WalCorrupt
-from argosy.etcd.storage.wal_format import WalOwnerMismatch as WalOwnerMismatch
 from argosy.etcd.storage.writers import SubmitDiskJob
 from argosy.host import Disk, File
 

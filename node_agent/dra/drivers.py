@@ -16,7 +16,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
-from argosy.client import Resource
 from argosy.host import Clock
 from argosy.node_agent.dra.health import DeviceHealth
 from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
@@ -24,6 +23,7 @@ from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.images.pull_records import CheckpointStore
 from argosy.objects import field_selectors
 from argosy.objects.errors import ApiError
+from argosy.sdk.resource import Resource
 from argosy.tasks import background
 from argosy.wire.histogram import Histogram
 from argosy.wire.rpc import Code, Network, RpcError

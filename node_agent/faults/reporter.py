@@ -10,7 +10,6 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from argosy import logs
-from argosy.client import Resource
 from argosy.host import Clock
 from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.injection import Injection, Lapse, Response, Subject
@@ -23,6 +22,7 @@ from argosy.objects.chaos.pod_faults import APPLIED, FAILED, UNAFFECTED, WAITING
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 log = logs.get("node_agent.faults")
 

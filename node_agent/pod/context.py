@@ -10,7 +10,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from argosy.client import Resource
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.node_agent.pod import backoff
@@ -28,6 +27,7 @@ from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import Resources, Runtime
 from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.wire.http import HttpClient
 
 if TYPE_CHECKING:

@@ -12,9 +12,10 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, Protocol
 
 from argosy import logs
+from argosy.base.ip_families import IpFamily
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import iptables_restore, iptables_rules
-from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ServicePort
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 
 log = logs.get("node_agent.proxy.iptables")
 

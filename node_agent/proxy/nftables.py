@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base.ip_families import IpFamily
 from argosy.node_agent.network.nft_table import NftTable
 from argosy.node_agent.proxy import nftables_rules
 from argosy.node_agent.proxy.iptables import PortsByService
-from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ServicePort
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 
 
 class NftablesApplier(NftTable):

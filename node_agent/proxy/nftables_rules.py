@@ -12,8 +12,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy.base.ip_families import IpFamily
 from argosy.node_agent.proxy.iptables_rules import service_hash
-from argosy.node_agent.proxy.service_ports import Endpoint, IpFamily, ProxyNodeInfo, ServicePort
+from argosy.node_agent.proxy.service_ports import Endpoint, ProxyNodeInfo, ServicePort
 
 TABLE_NAME: Final = "kube-proxy"
 MASQUERADE_MARK_STATEMENT: Final = "ct mark set ct mark or 0x4000"

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from argosy import logs
-from argosy.base.ip_families import first_in_family
+from argosy.base.ip_families import IpFamily, first_in_family
 from argosy.client import Client
 from argosy.daemon.flags import option
 from argosy.host import Host
@@ -30,7 +30,7 @@ from argosy.node_agent.proxy.iptables import RuleApplier
 from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager, LoadBalancerAnnouncer, NodeLease
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.service_health import ServiceHealthServer
-from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ServicePort
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL, service_key
 from argosy.objects.types import JsonObject

@@ -11,8 +11,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import IpFamily as IpFamily
-from argosy.base.ip_families import canonical_host, join_host_port
+from argosy.base.ip_families import IpFamily, canonical_host, join_host_port
 from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.names import normalize_legacy_ip

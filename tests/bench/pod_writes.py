@@ -8,8 +8,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from argosy.client import Client, PatchType
+from argosy.client import Client
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 
 NODES = 500
 CONTROLLERS = 3

@@ -25,6 +25,7 @@ from argosy.deploy.lifecycle.store.cluster_service import EtcdClusterClient
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import build_topology
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.host import real_host
 from argosy.recording import file as recording_file
@@ -191,7 +192,7 @@ def etcd_members(site: Site) -> list[tuple[str, bool]]:
     async def ask(store: EtcdClusterClient) -> None:
         found.extend((member.peerURLs[0], member.isLearner) for member in await store.list_members())
 
-    store_members._call_etcd(site.layout, build_topology(site.layout, launch.require_config(site.layout)), ask)
+    store_members._call_etcd(site.layout, build_topology(site.layout, require_config(site.layout)), ask)
     return sorted(found)
 
 

@@ -8,10 +8,11 @@ import functools
 import threading
 from collections.abc import Callable
 
-from argosy.client import Client, EventType
+from argosy.client import Client
 from argosy.host import RealClock
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.results import EventType
 from tests.spike.timeline import State, Timeline
 
 SCALE_UP_MESSAGE = "size set to"

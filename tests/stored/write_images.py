@@ -13,8 +13,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.templates import directory, saving, workloads
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, run
 from tests.stored.write_release import NAME, TAR_FLAGS, copy_state, fill, remove_builtin_images
@@ -27,7 +27,7 @@ def main() -> None:
         with tempfile.TemporaryDirectory() as scratch:
             fill(cluster, cluster.argosy, Path(scratch))
             remove_builtin_images(layout)
-            config = launch.require_config(layout)
+            config = require_config(layout)
             ready = workloads.count_ready(asyncio.run(workloads.list_pods(layout, config)))
             cluster.argosy("stop")
             for node in config.nodes:

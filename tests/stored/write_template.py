@@ -16,8 +16,9 @@ from pathlib import Path
 
 from argosy.deploy.images import builtin, node_sync, oci
 from argosy.deploy.images.ctr import Ctr
-from argosy.deploy.lifecycle import cluster_nodes, launch
+from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.lifecycle.templates import directory, saving, transfer, workloads
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster
 from tests.stored.write_backup import VOLUME_FILE
@@ -52,7 +53,7 @@ def main() -> None:
     try:
         with tempfile.TemporaryDirectory() as scratch:
             fill(cluster, Path(scratch))
-            config = launch.require_config(layout)
+            config = require_config(layout)
             ready = workloads.count_ready(asyncio.run(workloads.list_pods(layout, config)))
             cluster.argosy("stop")
             Path(node_sync.builtin_archive_path(layout)).unlink()

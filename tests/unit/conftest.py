@@ -15,9 +15,9 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from argosy import versions
-from argosy.informer import Cache
 from argosy.objects.types import JsonObject
 from argosy.recording import secret_values
+from argosy.sdk.listing.cache import Cache
 from tests.mutation_detector import MutationDetector
 from tests.programs import require_root
 from tests.soak import SOAKING

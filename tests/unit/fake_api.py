@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
-from argosy.client import Event, EventType, ObjectList
 from argosy.objects import meta
 from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
+from argosy.sdk.results import Event, EventType, ObjectList
 from argosy.sdk.traffic import WriteTracker
 
 

@@ -7,18 +7,13 @@ from typing import Annotated
 
 import typer
 
+from argosy.base.well_known import CLUSTER_NAME_ENV_VAR
 from argosy.cli.cluster_config import flag_values, node_groups
 from argosy.cli.cluster_config.cidrs import IpFamilyOption
 from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
 from argosy.cli.cluster_config.version_flags import FeatureGatesOption, KubernetesVersionOption
-from argosy.cli.options import (
-    CLUSTER_NAME_ENV_VAR,
-    DEFAULT_NAME,
-    KubeconfigOption,
-    WaitOption,
-    complete_cluster_names,
-)
+from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, WaitOption, complete_cluster_names
 
 
 def _reject_empty_name(context: typer.Context, name: str) -> str:

@@ -55,6 +55,7 @@ def backup(
     from argosy.deploy.lifecycle.backup import create
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     require_linux("creating a backup")
@@ -77,8 +78,8 @@ def backup(
             try:
                 held.enter_context(transitions.begin_change(layout))
             except (launch.LaunchError, unfinished.UnfinishedError) as error:
-                raise type(error)(f"{error}{create.advise_saving_a_member(launch.require_config(layout))}") from None
-        config = launch.require_config(layout)
+                raise type(error)(f"{error}{create.advise_saving_a_member(require_config(layout))}") from None
+        config = require_config(layout)
         create.check_can_back_up(config)
         with Progress().step(f"cluster {name!r} is saved", to=f"save cluster {name!r}"):
             notes = create.create_backup(layout, config, file, with_disks=with_disks, member=member, salvage=salvage)

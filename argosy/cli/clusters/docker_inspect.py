@@ -11,7 +11,7 @@ from typing import Any
 from argosy.cli.clusters import docker_network, go_template
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, NETWORK_NAME
 from argosy.cli.clusters.flag_parser import FlagParser
-from argosy.cli.startup.docker_client import inspect_network
+from argosy.cli.startup.docker_client import find_docker, inspect_network
 
 
 class _Subnet(dict[str, str]):
@@ -50,7 +50,7 @@ def inspect(arguments: Sequence[str], object_type: str, objects_program: Sequenc
     if not known.keys() >= set(given.names):
         return None
     if NETWORK_NAME in given.names:
-        docker, own = docker_network.find_docker(), known[NETWORK_NAME]
+        docker, own = find_docker(), known[NETWORK_NAME]
         real = inspect_network(docker, NETWORK_NAME) if described.get("hosts") else {}
         pools = [_Subnet(pool) for pool in real.get("IPAM", {}).get("Config") or ()]
         own["Containers"] |= docker_network.list_endpoints(docker)

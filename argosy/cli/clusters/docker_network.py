@@ -13,7 +13,6 @@ from typing import Any
 
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, NETWORK_NAME
 from argosy.cli.startup.docker_client import create_network, inspect_network
-from argosy.cli.startup.docker_client import find_docker as find_docker
 from argosy.deploy.network.docker_engine import ENDPOINT_PREFIX, DockerEngine
 
 

@@ -24,6 +24,7 @@ from typing import Final, NamedTuple, NoReturn
 from argosy.cli.clusters import docker_inspect, docker_network, docker_node_commands
 from argosy.cli.clusters.docker_queries import KIND_NODE_NAME, select_nodes
 from argosy.cli.clusters.flag_parser import FlagParser
+from argosy.cli.startup.docker_client import find_docker
 from argosy.deploy.network.docker_engine import DockerError
 
 ROOT_USERS: Final = ("root", "0", "root:root", "0:0")
@@ -171,7 +172,7 @@ def main(arguments: Sequence[str], *, sudo: bool) -> int:
     """Run a Docker command line. Return its exit code, unless Argosy or Docker replaces this process."""
     python = [*(["sudo", "env", f"PATH={os.environ.get('PATH', os.defpath)}"] if sudo else [])]
     python += [sys.executable, "-P", "-m"]
-    argosy, docker = [*python, "argosy.cli"], docker_network.find_docker()
+    argosy, docker = [*python, "argosy.cli"], find_docker()
     words = list(arguments[1:] if arguments and arguments[0] == "container" else arguments)
     if (command := translate(words)) is not None and (cluster := _find_cluster(argosy, command.node)):
         return _run_in_node(argosy, cluster, command)

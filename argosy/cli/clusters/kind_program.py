@@ -26,9 +26,11 @@ from argosy.base.errors import UserError
 from argosy.cli.clusters import docker_network, kind_commands
 from argosy.cli.clusters.docker_queries import NETWORK_NAME
 from argosy.cli.options import format_error, use_kubeconfig
+from argosy.cli.startup.docker_client import find_docker
 from argosy.deploy.config import node_image
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 from argosy.deploy.spec import cluster
+from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig
 from argosy.deploy.spec.layout import Layout
 
 KIND_VERSION: Final = "0.33.0"
@@ -82,7 +84,7 @@ def _connect_containers(name: str) -> None:
 
     They may be left over from other work, so a failure is only printed.
     """
-    if containers := docker_network.list_names_by_address(docker_network.find_docker()):
+    if containers := docker_network.list_names_by_address(find_docker()):
         subprocess.run([*OBJECTS_PROGRAM, "connect", json.dumps(containers), name], check=False)
 
 
@@ -197,7 +199,7 @@ def _build_kubeconfig(given: Namespace) -> dict[str, Any]:
     printed = _run_argosy(given, "export", "kubeconfig", f"--name={given.name}", *flags, capture=True)
     server = yaml_io.load_kubeconfig(printed)["clusters"][0]["cluster"]["server"]
     name = kubeconfig.kind_context_name(given.name)
-    return kubeconfig.build_admin_kubeconfig(given.name, server, Layout(given.name), name)
+    return build_admin_kubeconfig(given.name, server, Layout(given.name), name)
 
 
 def _get_kubeconfig(given: Namespace) -> None:

@@ -43,6 +43,7 @@ def restore(
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.backup import restore, service_readiness, unsaved_volumes
     from argosy.deploy.spec import restore_marker
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
 
@@ -62,7 +63,7 @@ def restore(
         with restore_marker.hold_restore_lock(layout):
             # An interrupted restore may have written the files with other gates.
             up(UpOptions(name, feature_gates=feature_gates))
-            config = launch.require_config(layout)
+            config = require_config(layout)
             if config.nodes:
                 with Progress().step("every node has reported its status", to="get every node's status"):
                     asyncio.run(restore.wait_for_node_leases(layout, config, begun))

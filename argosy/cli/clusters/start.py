@@ -35,10 +35,10 @@ def start(
     from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.cli.clusters.up import up
     from argosy.cli.startup import repairs
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
-    launch.require_config(Layout(name))
+    require_config(Layout(name))
     unmatched = repairs.accept_losses(Layout(name), accept_loss) if accept_loss else []
     up(UpOptions(name, feature_gates=feature_gates))
     if accept_loss:

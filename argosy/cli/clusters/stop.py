@@ -38,13 +38,14 @@ def stop(
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.lifecycle.crash_safety import accidents, restart_check
     from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
     namespaces.enter_if_rootless(layout)
     # The processes of a killed supervisor live on.
     if not force and (launch.is_running(layout) or cleanup.recorded_child_pids(layout)):
-        restart_check.check_stop_loses_nothing(layout, launch.require_config(layout))
+        restart_check.check_stop_loses_nothing(layout, require_config(layout))
     if config := stop_cluster(layout):
         if lost := accidents.describe_lost_files(layout, config):
             print(f"Warning: {lost}", file=sys.stderr)
@@ -56,6 +57,7 @@ def stop_cluster(layout: Layout) -> ClusterConfig | None:
     """Stop a cluster gracefully, and return its configuration, or None if it was not running."""
     from argosy.deploy.lifecycle import launch, systemd
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.spec.cluster import require_config
 
     name = layout.name
     was_running = launch.is_running(layout)
@@ -66,7 +68,7 @@ def stop_cluster(layout: Layout) -> ClusterConfig | None:
         with Progress().step(f"{systemd.unit_name(layout)} is stopped", to="stop the systemd unit"):
             systemd.stop_unit(layout)
     with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART, is_stop=True):
-        config = launch.require_config(layout)
+        config = require_config(layout)
         if transitions.prepare_stop(layout):
             with Progress().step(f"cluster {name!r} is stopped", to=f"stop cluster {name!r}"):
                 launch.stop_cluster(layout)

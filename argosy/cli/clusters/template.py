@@ -52,16 +52,16 @@ def save(
     import asyncio
 
     from argosy.base.optional_dependencies import require_linux
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.templates import directory, jobs, saving
     from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     require_linux("saving a template")
     layout = Layout(name)
     if not replace:
         directory.check_name_is_free(template)
-    config = launch.require_config(layout)
+    config = require_config(layout)
     namespaces.enter_if_rootless(layout)
     _gain_access(template)
     saving.check_can_save(layout, config)
@@ -90,6 +90,7 @@ def _stop_and_save(layout: Layout, config: ClusterConfig, template: str, *, repl
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.lifecycle.templates import directory, saving, workloads
+    from argosy.deploy.spec.cluster import require_config
 
     with directory.create_template(template, replace=replace) as target:
         with transitions.begin_change(layout):  # This refuses a cluster that a command has left half changed.
@@ -99,7 +100,7 @@ def _stop_and_save(layout: Layout, config: ClusterConfig, template: str, *, repl
         with transitions.begin_change(layout), Progress().step("its files are copied", to="copy the cluster's files"):
             if not config.api_only and launch.is_running(layout):
                 raise directory.TemplateError(f"another command has started cluster {layout.name!r}; try again")
-            saving.write_template(layout, launch.require_config(layout), target, ready)
+            saving.write_template(layout, require_config(layout), target, ready)
     print(f"Template {template!r} is saved, with {len(ready)} ready workload(s).")
 
 

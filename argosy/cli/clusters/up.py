@@ -444,9 +444,9 @@ def _save_new(layout: Layout, config: ClusterConfig, options: UpOptions) -> Clus
 
 
 def _print_next_steps(layout: Layout, progress: Progress) -> None:
-    from argosy.deploy.lifecycle.credentials import kubeconfig
+    from argosy.base.well_known import context_name
 
-    context = kubeconfig.context_name(layout.name)
+    context = context_name(layout.name)
     which = well_known.cluster_name_flag(layout.name)
     summary = f"Cluster {layout.name!r} is up after {progress.elapsed_s():.1f} s; kubectl context {context!r}."
     if well_known.is_in_container():  # Whoever reads its log is outside it, and deletes the cluster with Docker.

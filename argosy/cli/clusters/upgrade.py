@@ -53,15 +53,16 @@ def upgrade(
     from argosy.deploy.lifecycle.node_drain.drain import Drain
     from argosy.deploy.lifecycle.version_upgrade import control_plane, plan
     from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     layout, progress = Layout(name), Progress()
     drain = Drain(parse_duration_flag(timeout, "--timeout"), accept_loss, keeps_finished_pods=True)
-    plan.plan_upgrade(launch.require_config(layout), kubernetes_version)
+    plan.plan_upgrade(require_config(layout), kubernetes_version)
     namespaces.enter_if_rootless(layout)
     with contextlib.ExitStack() as held, unfinished.ChangeTracker(layout) as change:
         with transitions.begin_change(layout, [COMMAND]):
-            before = launch.require_config(layout)
+            before = require_config(layout)
             config = plan.plan_upgrade(before, kubernetes_version)
             version, earlier = config.kubernetes_version, unfinished.find_unfinished(layout, COMMAND)
             if not config.api_only:
@@ -101,10 +102,11 @@ def _hold_upgrade_lock(layout: Layout) -> Iterator[None]:
 
 
 async def _finish_control_plane(layout: Layout) -> None:
-    from argosy.deploy.lifecycle import bring_up, launch
+    from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.version_upgrade import control_plane
+    from argosy.deploy.spec.cluster import require_config
 
-    config = launch.require_config(layout)
+    config = require_config(layout)
     async with bring_up.create_client(layout, config) as api:
         await control_plane.finish(api, layout, config)
 
@@ -123,12 +125,13 @@ async def _check_losses(layout: Layout, config: ClusterConfig, drain: Drain, *, 
 async def _upgrade_nodes(layout: Layout, progress: Progress, drain: Drain, *, force: bool) -> int:
     """Upgrade the nodes that need it, and return their number. Raises UpgradeError, which says what is left."""
     from argosy.base.errors import UserError
-    from argosy.deploy.lifecycle import bring_up, launch
+    from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.node_drain import node_losses
     from argosy.deploy.lifecycle.version_upgrade import nodes, plan
+    from argosy.deploy.spec.cluster import require_config
     from argosy.objects.errors import ApiError
 
-    config = launch.require_config(layout)
+    config = require_config(layout)
     async with bring_up.create_client(layout, config) as api:
         try:
             await _check_losses(layout, config, drain, force=force)
@@ -138,11 +141,11 @@ async def _upgrade_nodes(layout: Layout, progress: Progress, drain: Drain, *, fo
                     await _upgrade_node(api, layout, node, progress, drain, force=force)
                 except ApiError:
                     # The autoscaler may remove a node at any time, and prefers an empty one.
-                    if any(item.name == node and not item.leaving for item in launch.require_config(layout).nodes):
+                    if any(item.name == node and not item.leaving for item in require_config(layout).nodes):
                         raise
                     _boot_with_new_version(layout, node)
         except UserError as error:
-            left = plan.describe_unfinished(launch.require_config(layout))
+            left = plan.describe_unfinished(require_config(layout))
             with contextlib.suppress(ApiError):
                 left += "".join(
                     f"; until then, {node} stays cordoned" for node in await nodes.list_cordoned_nodes(api)
@@ -159,12 +162,12 @@ async def _upgrade_node(
     api: Client, layout: Layout, node: str, progress: Progress, drain: Drain, *, force: bool
 ) -> None:
     from argosy.cli.startup import processes
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import node_boots
     from argosy.deploy.lifecycle.node_drain.drain import DrainError
     from argosy.deploy.lifecycle.version_upgrade import nodes
+    from argosy.deploy.spec.cluster import require_config
 
-    config = launch.require_config(layout)
+    config = require_config(layout)
     version = config.kubernetes_version
     if not any(item.name == node and item.should_run for item in config.nodes):
         _boot_with_new_version(layout, node)
@@ -192,6 +195,7 @@ def _boot_with_new_version(layout: Layout, node: str) -> None:
     """Make a node's next boot use the cluster's version."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.version_upgrade import plan
+    from argosy.deploy.spec.cluster import require_config
 
     with launch.lock_cluster(layout):
-        launch.apply_config(plan.mark_upgraded(launch.require_config(layout), node), layout)
+        launch.apply_config(plan.mark_upgraded(require_config(layout), node), layout)

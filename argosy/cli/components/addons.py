@@ -75,11 +75,12 @@ def remove_addons(names: AddonNamesArgument, name: NameOption = DEFAULT_NAME, wa
 
     Objects that you created are kept and listed.
     """
-    from argosy.cli.startup.processes import api_url
-    from argosy.deploy.lifecycle import addons, launch
+    from argosy.deploy.lifecycle import addons
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.spec.addon_list import resolve_addons
+    from argosy.deploy.spec.admin_kubeconfig import api_url
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     unwanted, layout, progress = resolve_addons(names), Layout(name), Progress()
@@ -88,7 +89,7 @@ def remove_addons(names: AddonNamesArgument, name: NameOption = DEFAULT_NAME, wa
         progress.step(f"{', '.join(item.name for item in unwanted)} removed", to="disable the add-ons"),
     ):
         stays = addons.remove_addons(layout, unwanted, change)
-        user_kubeconfigs.clear_discovery_cache(os.environ, api_url(launch.require_config(layout)))
+        user_kubeconfigs.clear_discovery_cache(os.environ, api_url(require_config(layout)))
     if stays:
         print(f"Your objects were kept, but Argosy no longer acts on them: {', '.join(stays)}.")
     _print_other_planes_hint(layout)

@@ -116,10 +116,10 @@ def _load(layout: Layout, source: str, label: str, nodes: Sequence[str] = ()) ->
 
 
 def _check_nodes(name: str) -> None:
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
-    config = launch.require_config(Layout(name))
+    config = require_config(Layout(name))
     if not config.nodes and not config.node_groups:
         raise ValueError(f"cluster {name!r} has no nodes on this machine; load images on the machines that joined it")
 

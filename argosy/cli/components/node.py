@@ -69,11 +69,11 @@ def add(
     from argosy.deploy.lifecycle import cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.rootless import limits
-    from argosy.deploy.spec.cluster import NodeConfig
+    from argosy.deploy.spec.cluster import NodeConfig, require_config
 
     layout = enter_cluster(name)
     with transitions.begin_change(layout, ["node add"]) as change:
-        config = launch.require_config(layout)
+        config = require_config(layout)
         cpus, memory_bytes = parse_node_size(node_cpus, node_memory, len(config.nodes) + 1)
         disk_bytes = parse_disk_size(node_disk, "--node-disk")
         flags = kubelet_file.read_kubelet_flags(kubelet_config)
@@ -122,10 +122,11 @@ def remove(
     from argosy.deploy.lifecycle.node_drain import node_losses
     from argosy.deploy.lifecycle.node_drain.drain import Drain
     from argosy.deploy.nodes import disks
+    from argosy.deploy.spec.cluster import require_config
 
     layout, progress = enter_cluster(name), Progress()
     drain = Drain(parse_duration_flag(timeout, "--timeout"), accept_loss)
-    config = launch.require_config(layout)
+    config = require_config(layout)
     if not config.has_control_plane:
         raise ValueError(
             f"run `argosy down{cluster_name_flag(name)}` to leave the cluster, which deletes this node's volumes"
@@ -162,13 +163,13 @@ def remove(
 async def _find_losses(api: Client, layout: Layout, node: str) -> list[str]:
     """Return what removing a node would destroy. What cannot be checked counts as a loss."""
     from argosy.cli.options import format_error
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.node_drain import drain, node_losses
     from argosy.deploy.linux import netns
     from argosy.deploy.nodes.evictions import describe_loss
+    from argosy.deploy.spec.cluster import require_config
     from argosy.objects.errors import ApiError
 
-    config, found = launch.require_config(layout), list[str]()
+    config, found = require_config(layout), list[str]()
     try:
         found += filter(None, map(describe_loss, await drain.list_pods(api, node)))
         if config.is_on_lan:  # Otherwise its disk is kept.
@@ -228,11 +229,11 @@ def _changing_power_state(layout: Layout, command: str, node: str) -> Iterator[N
 
     Raises ConfigError for an unknown cluster or node, and NotRunningError if the cluster is stopped.
     """
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.spec.cluster import require_config
 
     with transitions.begin_change(layout, unfinished.NODE_STATE_COMMANDS) as change:
-        launch.require_config(layout).get_node(node)
+        require_config(layout).get_node(node)
         transitions.check_running(layout)
         change.begin(command, node)
         yield
@@ -284,9 +285,9 @@ def cp(
 
 def _target_state(layout: Layout) -> str:
     from argosy.cli.startup import other_cni
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.spec.cluster import require_config
 
-    return other_cni.target_node_state(launch.require_config(layout))
+    return other_cni.target_node_state(require_config(layout))
 
 
 def _wait_ready(layout: Layout, node: str) -> None:
@@ -294,11 +295,12 @@ def _wait_ready(layout: Layout, node: str) -> None:
     again.
     """
     from argosy.cli.startup import processes
-    from argosy.deploy.lifecycle import image_loading, launch
+    from argosy.deploy.lifecycle import image_loading
     from argosy.deploy.lifecycle.crash_safety import node_boots
+    from argosy.deploy.spec.cluster import require_config
 
     async def wait(api: Client) -> None:
-        await node_boots.wait_for_nodes_ready(api, layout, launch.require_config(layout), [node], READY_TIMEOUT_S)
+        await node_boots.wait_for_nodes_ready(api, layout, require_config(layout), [node], READY_TIMEOUT_S)
         await processes.wait_pods(api, layout, [node])
 
     with Progress().step(f"node {node} is {_target_state(layout)}", to=f"start node {node}"):
@@ -309,10 +311,11 @@ def _wait_ready(layout: Layout, node: str) -> None:
 def _with_api(layout: Layout, request: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
     import asyncio
 
-    from argosy.deploy.lifecycle import bring_up, launch
+    from argosy.deploy.lifecycle import bring_up
+    from argosy.deploy.spec.cluster import require_config
 
     async def run() -> T:
-        api = bring_up.create_client(layout, launch.require_config(layout))
+        api = bring_up.create_client(layout, require_config(layout))
         try:
             return await request(api)
         finally:

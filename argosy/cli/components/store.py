@@ -97,16 +97,16 @@ def _change_membership(name: str, command: str, member: str, step: str) -> tuple
     `step` is the progress message to show. If `member` is empty, the name of the member to add is chosen here. Return
     (the cluster's layout, the member's name).
     """
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.store import control_planes, divergence, store_members
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import etcd_member_name
 
     layout = enter_cluster(name)
     goal = f"{command.removeprefix('store ')} the etcd member"
     finishes = [command] if command == "store add" else unfinished.ETCD_MEMBER_COMMANDS
     with transitions.begin_change(layout, finishes) as change, Progress().step(step, to=goal):
-        config = launch.require_config(layout)
+        config = require_config(layout)
         divergence.check_not_diverged(layout, config)
         if config.endpoint is not None and command == "store remove":
             control_planes.remove_dead_plane(layout, config, member)  # This is a single write to etcd.
@@ -125,9 +125,9 @@ def _change_membership(name: str, command: str, member: str, step: str) -> tuple
 
 def _print_result(layout: Layout, done: str) -> None:
     """Print the result of an etcd membership change, and how many member failures etcd now tolerates."""
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.store import control_planes, store_members
+    from argosy.deploy.spec.cluster import require_config
 
-    config = launch.require_config(layout)
+    config = require_config(layout)
     count = config.stores if config.endpoint is None else len(control_planes.fetch_planes(layout, config))
     print(f"{done}; etcd has {store_members.describe_fault_tolerance(count)}.")

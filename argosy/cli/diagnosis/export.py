@@ -94,11 +94,12 @@ def _logs(layout: Layout, folder: str) -> str:
 
 
 def _objects(layout: Layout, folder: str) -> str:
-    from argosy.deploy.lifecycle import bring_up, export, launch
+    from argosy.deploy.lifecycle import bring_up, export
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.host import RealClock
 
-    config, found = launch.require_config(layout), dict[str, "list[JsonObject]"]()
+    config, found = require_config(layout), dict[str, "list[JsonObject]"]()
 
     async def ask() -> None:
         api = bring_up.create_client(layout, config)
@@ -137,15 +138,15 @@ def export_kubeconfig(
     kubeconfig.
     """
     from argosy import yaml_io
-    from argosy.cli.startup.processes import api_url
-    from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.credentials import kubeconfig as files
+    from argosy.base.well_known import context_name
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.network.network import build_topology
+    from argosy.deploy.spec.admin_kubeconfig import api_url, build_admin_kubeconfig
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
-    config = launch.require_config(layout)
+    config = require_config(layout)
     if not config.has_control_plane:
         raise ValueError(
             f"this machine is only a node of {name!r}; export the kubeconfig on the control plane's machine"
@@ -160,6 +161,6 @@ def export_kubeconfig(
     if merge or (file and source is not None and source.name == "COMMANDLINE"):
         for note in user_kubeconfigs.add_cluster_context(os.environ, layout, server):
             print(note)
-        print(f"kubectl's context is {files.context_name(name)!r}{f' in {file}' if file else ''}.")
+        print(f"kubectl's context is {context_name(name)!r}{f' in {file}' if file else ''}.")
     else:
-        print(yaml_io.dump(files.build_admin_kubeconfig(name, server, layout), sort_keys=False).decode(), end="")
+        print(yaml_io.dump(build_admin_kubeconfig(name, server, layout), sort_keys=False).decode(), end="")

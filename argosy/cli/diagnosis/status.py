@@ -46,13 +46,14 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.deploy.linux import cgroups
     from argosy.deploy.network import host_routes
     from argosy.deploy.rootless import limits, namespaces
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
     from argosy.host import real_host
     from argosy.objects.times import rfc3339
 
     as_json = is_json_output(output)
     layout = Layout(name)
-    config = launch.require_config(layout)
+    config = require_config(layout)
     run_files.check_intact(layout)
     is_running = launch.is_running(layout)
     found = accidents.find_accidents(layout, config, is_running=is_running)
@@ -173,7 +174,7 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
     import asyncio
     from collections import Counter
 
-    from argosy.deploy.spec.layout import HOLLOW_LABEL
+    from argosy.base.well_known import HOLLOW_LABEL
 
     found: dict[str, JsonObject] = {}
 

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 import typer
 
 from argosy.base import well_known
+from argosy.base.well_known import CLUSTER_NAME_ENV_VAR
 from argosy.cli.options import (
-    CLUSTER_NAME_ENV_VAR,
     OutputOption,
     command_from_dataclass,
     complete_cluster_names,

@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy.base import well_known
+from argosy.base.well_known import CLUSTER_NAME_ENV_VAR
 from argosy.cli.cluster_config import flag_values, kubelet_file
 from argosy.cli.help_layout import GroupedFlagsCommand
 from argosy.cli.machines import node_options
-from argosy.cli.options import CLUSTER_NAME_ENV_VAR, DEFAULT_NAME, WaitOption, program_name
+from argosy.cli.options import DEFAULT_NAME, WaitOption, program_name
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:

@@ -61,14 +61,14 @@ def print_service_urls(
     """
     import asyncio
 
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.host_access import service_urls
     from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     as_json = is_json_output(output)
     layout = Layout(name)
-    config = launch.require_config(layout)
+    config = require_config(layout)
     if config.api_only:
         raise ValueError(f"cluster {name!r} is API-only (`up --api-only`), so it has no pods to connect to")
     namespaces.enter(layout)
@@ -138,14 +138,15 @@ def install_unit(name: NameOption = DEFAULT_NAME) -> None:
     The unit takes over what `up`, `server` or `join` started on this machine, which keeps running.
     """
     from argosy.base import well_known
-    from argosy.deploy.lifecycle import launch, systemd
+    from argosy.deploy.lifecycle import systemd
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.machine import preflight
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     preflight.check_root()
     layout = Layout(name)
-    launch.require_config(layout)
+    require_config(layout)
     unfinished.check_not_interrupted(layout, unfinished.COMMANDS_FINISHED_BY_UP)  # The unit runs `up`.
     with Progress().step(f"systemd manages cluster {name!r}", to="install the systemd unit"):
         path = systemd.install_unit(layout, well_known.kubeconfig_write_path(os.environ))

@@ -223,12 +223,12 @@ def join_command(config: ClusterConfig, token: JoinToken) -> str:
 
 def _load_control_plane(name: str) -> tuple[Layout, ClusterConfig]:
     """Return the cluster's layout and config. Raises ValueError unless it is a control plane that can be joined."""
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import unfinished
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
-    config = launch.require_config(layout)
+    config = require_config(layout)
     if config.is_on_lan or config.api_only:
         raise ValueError(
             f"cluster {name!r} is local to this machine; machines can only join a cluster that `argosy server` "

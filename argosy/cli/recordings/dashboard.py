@@ -17,7 +17,7 @@ import typer
 from argosy.cli.options import DEFAULT_NAME, NameOption
 
 if TYPE_CHECKING:
-    from argosy.recording.file import RecordingLine
+    from argosy.recording.file_format import RecordingLine
     from argosy.ui.actions import ClusterActions
     from argosy.ui.feed import TimelineFeed
     from argosy.ui.server import UiServer
@@ -103,10 +103,10 @@ def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
 
     The cluster is recorded at least until the block ends.
     """
-    from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import recording
     from argosy.deploy.lifecycle.credentials import kubeconfig
     from argosy.deploy.spec import cluster
+    from argosy.deploy.spec.admin_kubeconfig import api_url, build_admin_kubeconfig
     from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
@@ -117,7 +117,7 @@ def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
     layout, feed, stop = Layout(name), TimelineFeed(), threading.Event()
     config = cluster.require_config(layout)
     with recording.hold(layout), tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder:
-        kubeconfig.merge(f"{folder}/kubeconfig", kubeconfig.build_admin_kubeconfig(name, api_url(config), layout))
+        kubeconfig.merge(f"{folder}/kubeconfig", build_admin_kubeconfig(name, api_url(config), layout))
         follower = RecordingFollower(layout.recording_dir)
 
         def read() -> list[RecordingLine]:

@@ -33,12 +33,13 @@ def start_recording(
     if you have not saved it.
     """
     from argosy.cli.cluster_config.flag_values import parse_size
-    from argosy.deploy.lifecycle import launch, recording
+    from argosy.deploy.lifecycle import recording
     from argosy.deploy.lifecycle.crash_safety import unfinished
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     layout, limit_bytes = Layout(name), parse_size(limit, "--limit")
-    launch.require_config(layout)
+    require_config(layout)
     if kept := recording.keep_unsaved(layout):
         print(f"Note: the previous recording was not saved, so it is kept as {kept}.")
     with unfinished.ChangeTracker(layout) as change:

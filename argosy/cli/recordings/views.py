@@ -19,7 +19,7 @@ from argosy.objects import meta, selectors
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.recording.exits import describe_exit_code
-from argosy.recording.file import RecordingLine
+from argosy.recording.file_format import RecordingLine
 from argosy.recording.history import History, container_names
 from argosy.why.diagnosis import explain_missing, list_unchecked
 from argosy.why.explanation import sanitize_line

@@ -82,9 +82,10 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
     `new` holds the `argosy up` flags if the cluster is being created, and is None if it exists. Raises ValueError or
     LaunchError.
     """
+    from argosy.base.well_known import context_name
     from argosy.deploy.lifecycle import audit, cleanup, launch
     from argosy.deploy.lifecycle.api_only import PendingControlPlane
-    from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
+    from argosy.deploy.lifecycle.credentials import user_kubeconfigs
 
     progress = Progress()
     starting = PendingControlPlane(layout)
@@ -108,7 +109,7 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
             cleanup.remove_cluster(layout)
         raise
     _warn_if_undecryptable(layout, config)
-    context, which = kubeconfig.context_name(layout.name), well_known.cluster_name_flag(layout.name)
+    context, which = context_name(layout.name), well_known.cluster_name_flag(layout.name)
     print(f"Cluster {layout.name!r} is up after {progress.elapsed_s():.1f} s; kubectl context {context!r}.")
     if well_known.is_in_container():
         print("It runs no containers.")

@@ -28,8 +28,8 @@ def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     """Create the demo's objects, wait for its pods and print commands to try. Raises StartupTimeoutError or
     ApiError.
     """
+    from argosy.base.well_known import context_name
     from argosy.deploy.lifecycle import bring_up
-    from argosy.deploy.lifecycle.credentials import kubeconfig
     from argosy.deploy.nodes import service_rules
 
     async def show() -> None:
@@ -45,7 +45,7 @@ def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
             await api.close()
 
     asyncio.run(show())
-    context = kubeconfig.context_name(layout.name)
+    context = context_name(layout.name)
     which = well_known.cluster_name_flag(layout.name)
     crash = f"    {program_name()} node crash {config.nodes[-1].name}{which}\n" if len(config.nodes) > 1 else ""
     print(

@@ -30,7 +30,7 @@ from argosy.deploy.network import host_addresses
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec import cluster
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.host import real_host
@@ -133,7 +133,7 @@ def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     except (UserError, OSError):
         # A voting member that cannot leave keeps running, because the others may need it for quorum.
         with contextlib.suppress(UserError, OSError):
-            control_planes.leave_cluster(layout, launch.require_config(layout))
+            control_planes.leave_cluster(layout, require_config(layout))
             with contextlib.suppress(UserError, OSError):
                 user_kubeconfigs.remove_cluster_context(os.environ, layout)
             launch.delete_cluster(layout)

@@ -12,11 +12,11 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from argosy.base.errors import describe_error
-from argosy.base.well_known import cluster_name_flag as cluster_name_flag
+from argosy.base.well_known import cluster_name_flag
 from argosy.cli.progress import Progress
 from argosy.cli.startup import other_cni, repairs
 from argosy.deploy.linux import time_limits
-from argosy.deploy.spec.admin_kubeconfig import api_url as api_url
+from argosy.deploy.spec.admin_kubeconfig import api_url
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence

@@ -48,10 +48,11 @@ def accept_losses(layout: Layout, paths: Sequence[str]) -> list[str]:
     from argosy.deploy.lifecycle.backup import volume_losses
     from argosy.deploy.lifecycle.crash_safety import losses, restart_check, transitions, unfinished
     from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec.cluster import require_config
 
     namespaces.enter_if_rootless(layout)
     with transitions.begin_change(layout, unfinished.COMMANDS_ALLOWING_RESTART):
-        config = launch.require_config(layout)
+        config = require_config(layout)
         unmatched = [
             path
             for path in paths
@@ -76,14 +77,14 @@ def accept_lost_volumes(layout: Layout, paths: Sequence[str], required: Sequence
 
     Raises ValueError if one of the `required` paths has none, ApiError, LaunchError, NodeError or OSError.
     """
-    from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.backup import volume_losses
     from argosy.deploy.lifecycle.crash_safety import transitions
+    from argosy.deploy.spec.cluster import require_config
 
     if not any(volume_losses.may_hold_volumes(layout, path) for path in paths):
         return
     with transitions.begin_change(layout):
-        accepted = list(volume_losses.accept_losses(layout, launch.require_config(layout), paths))
+        accepted = list(volume_losses.accept_losses(layout, require_config(layout), paths))
     for name in dict.fromkeys(name for _, name in accepted):
         print(f"Note: {name} is now used without its lost data.")
     if unused := sorted({*required} - {path for path, _ in accepted}):

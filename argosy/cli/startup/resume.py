@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import accidents, unfinished
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.external_etcd import EtcdTlsFiles
 
 if TYPE_CHECKING:
@@ -85,7 +86,7 @@ def finish_member_changes(layout: Layout, config: ClusterConfig, progress: Progr
         ):
             change.begin(record.command, record.subject)
             store_members.run_member_command(layout, record.command, record.subject)
-        config = launch.require_config(layout)
+        config = require_config(layout)
     return config
 
 

@@ -15,6 +15,7 @@ from argosy.deploy.lifecycle import image_loading, launch
 from argosy.deploy.lifecycle.backup import restore, service_readiness, unsaved_volumes
 from argosy.deploy.lifecycle.templates import copying, directory, workloads
 from argosy.deploy.spec import restore_marker
+from argosy.deploy.spec.cluster import require_config
 from argosy.host import RealClock
 
 if TYPE_CHECKING:
@@ -46,7 +47,7 @@ def start_copy(layout: Layout, options: UpOptions, progress: Progress, start: Ca
     begun_s, saved = RealClock().now(), template.description.workloads
     with restore_marker.hold_restore_lock(layout):
         start()
-        config = launch.require_config(layout)
+        config = require_config(layout)
         # `up` only warns about a loaded image that a node lacks.
         image_loading.sync_outdated_nodes(layout, config)
         if config.nodes:

@@ -19,8 +19,9 @@ from argosy.control_plane.apiserver.access.auth.signing_keys import LocalSigner
 from argosy.control_plane.apiserver.access.auth.tokens import BoundObject
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.deploy.lifecycle.credentials import certificates, kubeconfig
+from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.spec import cluster
+from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
@@ -178,7 +179,7 @@ class Sandbox:
         return tokens.signer.encode(claims)
 
     def _write_kubeconfig(self, name: str, credentials: dict[str, str], namespace: str) -> str:
-        content = kubeconfig.build_admin_kubeconfig(CLUSTER_NAME, f"https://{LOOPBACK}:{self.port}", self.layout)
+        content = build_admin_kubeconfig(CLUSTER_NAME, f"https://{LOOPBACK}:{self.port}", self.layout)
         content["users"][0]["user"] = credentials
         content["contexts"][0]["context"]["namespace"] = namespace
         path = f"{self.layout.directory}/{name}.kubeconfig"

@@ -8,12 +8,13 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from argosy.access_warnings import warnings_of
-from argosy.client import Client, Resource
+from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.work_queue import WorkQueue, run_workers
 
 MAX_BACKOFF_S: Final = 10.0

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 import orjson
 
 from argosy import logs
-from argosy.client import Client, Resource
+from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.objects import meta
@@ -27,6 +27,7 @@ from argosy.objects.types import JsonObject
 from argosy.operators.webhooks import configurations, leftovers, takeover
 from argosy.operators.webhooks.certificates import authorities
 from argosy.operators.webhooks.object_keeper import ObjectKeeper
+from argosy.sdk.resource import Resource
 
 if TYPE_CHECKING:
     from argosy.operators.webhooks.server import WebhookServer

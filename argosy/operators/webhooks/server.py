@@ -23,8 +23,8 @@ from argosy.host import Host
 from argosy.operators.options import WEBHOOK_PORT, OperatorOptions, join_address, listen, split_address
 from argosy.operators.webhooks.configurations import Endpoint
 from argosy.operators.webhooks.handlers import Webhooks
+from argosy.streaming.http1 import describe_connection_error
 from argosy.wire.histogram import Histogram
-from argosy.wire.http import describe_connection_error
 
 if TYPE_CHECKING:
     from aiohttp import web

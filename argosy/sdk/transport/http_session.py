@@ -23,8 +23,8 @@ from argosy.sdk.raw_response import status_error_of
 from argosy.sdk.transport import http_rules
 from argosy.sdk.transport.http_rules import CONNECT_TIMEOUT_S, MAX_IDLE_S, Headers
 from argosy.sdk.transport.tls import verification_error
+from argosy.streaming.http1 import describe_connection_error
 from argosy.tasks import background
-from argosy.wire.http import describe_connection_error
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
 
 MAX_CONCURRENT_REQUESTS: Final = 100

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.client import Resource
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
@@ -28,6 +27,7 @@ from argosy.controller import Context, Controller, Loop
 from argosy.host import Clock
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.simulation.core.cloud import SimulatedCloud
 from argosy.simulation.core.nodes import NodePool
 from argosy.simulation.core.settings import Hooks, Shortcut

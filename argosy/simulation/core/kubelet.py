@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
-from argosy.client import Client, PatchType
+from argosy.client import Client
 from argosy.host import Clock
 from argosy.node_agent.pod.admission import check_admission
 from argosy.node_agent.pod.status.pod_status import rejected_status
@@ -17,6 +17,7 @@ from argosy.node_agent.pod.status.status_patch import status_patch
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 from argosy.simulation.core.pod import PodEnvironment, SimulatedPod
 from argosy.simulation.core.settings import Hooks
 from argosy.tasks import background

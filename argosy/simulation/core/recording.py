@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from argosy.recording import file, follower, recording_dir
+from argosy.recording.file_format import RecordingLine
 from argosy.recording.part import PartWriter
 from argosy.simulation.core.virtual import EPOCH_S, VirtualClock
 
@@ -22,7 +23,7 @@ class SimulationRecording:
         self._directory = directory
         self._title = title
         self._epoch_s = epoch_s
-        self._lines: list[file.RecordingLine] = []
+        self._lines: list[RecordingLine] = []
         self._ids = itertools.count(1)
         self._settings = recording_dir.RecordingSettings("simulation", epoch_s, recording_dir.DEFAULT_LIMIT_BYTES)
         recording_dir.start_recording(directory, self._settings)

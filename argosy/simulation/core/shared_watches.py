@@ -10,13 +10,15 @@ import contextlib
 from collections.abc import AsyncIterator, Sequence
 from typing import Final
 
-from argosy.client import Client, Event, EventType, Resource
+from argosy.client import Client
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline, path_not_found_error
 from argosy.control_plane.apiserver.pipeline.verbs.watching import event_payload
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListOptions, User, WatchResult
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.sdk.listing.selection import Selection, field_selector, label_selector
+from argosy.sdk.resource import Resource
+from argosy.sdk.results import Event, EventType
 from argosy.simulation.core.network import DirectNetwork
 
 ADMIN: Final = User("kubernetes-admin", ("system:masters",))

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from argosy.client import Client, PatchType
+from argosy.client import Client
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 from argosy.simulation.core.kubelet import ignoring_deleted
 from argosy.tasks import background
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
-from argosy.recording import file
+from argosy.recording.file_format import encode_line
 from argosy.ui.story.edits import ABSENT
 from argosy.ui.story.tracks import ObjectChange
 
@@ -20,7 +20,7 @@ TARGET_PACK_BYTES: Final = 512 << 10
 
 def to_gzip_base64(value: Any) -> str:
     """Encode a value as gzipped JSON in base64, which is safe to embed in HTML."""
-    return base64.b64encode(gzip.compress(file.encode_line(value), compresslevel=6, mtime=0)).decode()
+    return base64.b64encode(gzip.compress(encode_line(value), compresslevel=6, mtime=0)).decode()
 
 
 def compress_changes(changes: Iterable[ObjectChange]) -> tuple[list[str], dict[int, int]]:

@@ -8,7 +8,7 @@ from http import HTTPStatus
 from typing import Final
 
 from argosy.objects.types import JsonObject
-from argosy.recording.file import RecordingLine
+from argosy.recording.file_format import RecordingLine
 from argosy.recording.system_users import is_system_user
 from argosy.ui.story.suspects import MIN_REPEATS, Evidence, HistoryWindow, LikelyCause, format_times, group_by_size
 from argosy.ui.story.tracks import ObjectTracker, writer_name

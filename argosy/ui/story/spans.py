@@ -10,7 +10,7 @@ import re
 from typing import Any, Final
 
 from argosy.objects.types import JsonObject
-from argosy.recording.file import RecordingLine
+from argosy.recording.file_format import RecordingLine
 
 SPAN_GROUPS: Final = ("steps", "faults", "processes", "gaps")
 _FAILURE_FIELDS: Final = ("message", "place", "details")

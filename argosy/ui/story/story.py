@@ -17,7 +17,7 @@ import msgspec
 from argosy.kinds import columns
 from argosy.objects.types import JsonObject
 from argosy.recording.exits import describe_exit_code
-from argosy.recording.file import RecordingLine
+from argosy.recording.file_format import RecordingLine
 from argosy.recording.history import History
 from argosy.recording.system_users import is_system_user
 from argosy.ui.story import causes, edits, packs, unhealthy

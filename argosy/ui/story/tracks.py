@@ -10,7 +10,7 @@ from argosy.kinds import KINDS
 from argosy.kinds.chaos.group import GROUP as FAULTS_GROUP
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.recording.file import RecordingLine
+from argosy.recording.file_format import RecordingLine
 from argosy.ui.story import edits
 from argosy.ui.story.edits import FieldEdit
 

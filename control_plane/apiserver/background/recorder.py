@@ -22,13 +22,14 @@ from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, Req
 from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MAX_FIELD_MANAGER_LENGTH, field_manager_name
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED_PREFIX
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.write_tags import strip_tag
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.recording import redaction
-from argosy.recording.file import encode_line
+from argosy.recording.credentials import REDACTED
+from argosy.recording.file_format import encode_line
 from argosy.recording.part import PartWriter
 from argosy.recording.system_users import is_system_user
 
@@ -205,7 +206,7 @@ class ChangeRecorder:
         is_plain = (
             error.code in (404, 409) or f'User "{request.user.name}" cannot {request.verb} resource' in error.message
         )
-        message = redaction.REDACTED if _has_secret_body(request) and not is_plain else error.message
+        message = REDACTED if _has_secret_body(request) and not is_plain else error.message
         attributes = _attributes(request, request.name)
         self._add_line(
             "refusal", attributes, field_manager_name(request), message, code=error.code, reason=error.reason
@@ -221,9 +222,7 @@ class ChangeRecorder:
         attributes = _attributes(request, request.name or name)
         for text in request.warnings[:MAX_WARNINGS_PER_REQUEST]:
             may_quote = _has_secret_body(request) and not text.startswith(("unknown field ", "duplicate field "))
-            self._add_line(
-                "warning", attributes, field_manager_name(request), redaction.REDACTED if may_quote else text
-            )
+            self._add_line("warning", attributes, field_manager_name(request), REDACTED if may_quote else text)
 
     def _add_line(self, type_: str, request: AuthzAttributes, manager: str, message: str, **more: object) -> None:
         resource = f"{request.resource}.{request.group}" if request.group else request.resource

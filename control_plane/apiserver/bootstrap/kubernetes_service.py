@@ -16,7 +16,8 @@ from argosy import logs
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.config import Config
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, RevisionConflict
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
 from argosy.host import Host
 from argosy.objects import endpoint_slice, meta
 from argosy.objects.errors import ApiError

@@ -12,7 +12,7 @@ from typing import Final, Protocol
 
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.kinds.kind import FieldGetter, Kind, ServedVersion, Subresource
 from argosy.objects import meta
 from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD

@@ -12,7 +12,6 @@ from collections import defaultdict
 from typing import ClassVar, Final, NamedTuple
 
 from argosy.base.errors import describe_error
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.adoption import TriggerMetrics, is_adopted
 from argosy.control_plane.autoscaler.horizontal.behavior import (
@@ -40,6 +39,7 @@ from argosy.lookup.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
 from argosy.objects import meta, quantity, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 METRIC_TIMEOUT_S: Final = 10.0
 """The timeout for fetching one metric. A source that hangs is treated as failed."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.behavior import BehaviorDefaults
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient, MetricsClient
@@ -13,6 +12,7 @@ from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import resolve_target_resource
 from argosy.controller import Context, Controller
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 
 class WorkloadScaler(Controller[Config]):

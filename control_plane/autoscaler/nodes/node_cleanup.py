@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from typing import Final, Protocol, runtime_checkable
 
 from argosy import logs
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.nodes.identity import node_key, provider_key
 from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, ProviderSnapshot
 from argosy.events import EventRecorder
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 log = logs.get("autoscaler.nodes.vanished")
 

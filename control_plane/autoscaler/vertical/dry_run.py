@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import Final
 
 from argosy import logs
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.vertical.update_priority import (
     OBSERVED_CONTAINERS_ANNOTATION,
     UPDATES_ANNOTATION,
@@ -17,6 +16,7 @@ from argosy.control_plane.autoscaler.vertical.update_priority import (
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 log = logs.get("autoscaler.vertical.dry_run")
 

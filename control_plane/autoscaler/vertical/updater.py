@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 
 from argosy import logs
-from argosy.client import PatchType
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.status_writer import write_conditions
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
@@ -46,6 +45,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 
 log = logs.get("autoscaler.vertical.updater")
 

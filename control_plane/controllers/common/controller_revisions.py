@@ -11,13 +11,13 @@ from typing import Any, Final
 
 from argosy.api_types import empty_values
 from argosy.api_types.quantities import align_quantities
-from argosy.client import Resource
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.kinds.pod.defaults import default_template
 from argosy.objects import generate, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 HASH_LABEL: Final = "controller.kubernetes.io/hash"
 """The label that holds the template hash on a StatefulSet's revisions."""

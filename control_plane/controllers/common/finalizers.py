@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from argosy.client import Resource
 from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 
 def add_change_handler(informer: Informer, on_change: Callable[[JsonObject], None]) -> None:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from argosy.client import Resource
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 
 async def delete_with_uid_check(

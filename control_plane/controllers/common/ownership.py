@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
 
-from argosy.client import Resource
 from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError, not_found
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 
 def find_cached_owner(owners: Informer, kind: str, obj: JsonObject) -> JsonObject | None:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from argosy.client import PatchType, Resource
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType, Resource
 
 
 def phase(pod: JsonObject) -> str:

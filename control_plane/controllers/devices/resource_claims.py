@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.client import PatchType
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common import guarded_delete, pod_status
 from argosy.lookup.resource_names import PODS, RESOURCE_CLAIM_TEMPLATES, RESOURCE_CLAIMS
@@ -17,6 +16,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
+from argosy.sdk.resource import PatchType
 
 CLAIM_INDEX: Final = "resource-claims"
 """The index of pods by the ResourceClaims they use."""

@@ -17,7 +17,6 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Final
 
 from argosy import logs
-from argosy.client import Resource
 from argosy.control_plane.controllers.base import Context, Controller, Loop
 from argosy.control_plane.controllers.common.discovery_schedule import (
     DISCOVERY_RETRY_S,
@@ -40,6 +39,7 @@ from argosy.informer import Handler, Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 log = logs.get("controllers.garbage_collection.controller")
 

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import versions
-from argosy.client import PatchType
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     LABEL_INDEX,
@@ -43,6 +42,7 @@ from argosy.objects import conditions, meta, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 from argosy.work_queue import WorkQueue, run_workers
 
 DEFAULT_MANAGED_BY: Final = "kubernetes.io/job-controller"

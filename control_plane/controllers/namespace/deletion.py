@@ -14,7 +14,6 @@ from typing import Final
 
 from argosy import logs
 from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
-from argosy.client import Resource
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.discovery import ApiResource, discover
 from argosy.lookup.resource_names import NAMESPACES, PODS
@@ -22,6 +21,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 log = logs.get("controllers.namespace.deletion")
 

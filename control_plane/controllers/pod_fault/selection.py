@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from argosy.base.component_pods import is_component_pod
-from argosy.informer import NAMESPACE_INDEX, Informer
+from argosy.informer import Informer
 from argosy.lookup.pod_lookup import select_pods
 from argosy.objects import meta, selectors
 from argosy.objects.chaos.pod_faults import MAX_PODS
@@ -17,6 +17,7 @@ from argosy.objects.chaos.pod_selection import matches
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
+from argosy.sdk.listing.cache import NAMESPACE_INDEX
 
 
 @dataclass(frozen=True)

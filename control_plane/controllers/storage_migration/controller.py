@@ -11,7 +11,6 @@ from collections.abc import Callable
 from typing import Final
 
 from argosy import discovery
-from argosy.client import Resource
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, Context, Controller, ResourceName
 from argosy.control_plane.controllers.storage_migration import crd_status
 from argosy.lookup.resource_names import STORAGE_VERSION_MIGRATIONS
@@ -19,6 +18,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError, shorten
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 CRDS: Final = ResourceName("apiextensions.k8s.io", "v1", "customresourcedefinitions")
 RESOURCE_INDEX: Final = "resource"

@@ -14,11 +14,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.processes import read_stat
+from argosy.base.processes import is_still_running, read_stat
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
-from argosy.deploy.linux import children
 
 MAX_RESCANS: Final = 20
 """How many times to rescan for processes that were forked while their parents were being stopped."""
@@ -125,6 +124,6 @@ def _is_resumed(pid: int) -> bool:
 
 def _signal(found: Iterable[tuple[int, int]], number: signal.Signals) -> None:
     for pid, ticks in sorted(found):
-        if children.is_still_running(pid, ticks):
+        if is_still_running(pid, ticks):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)

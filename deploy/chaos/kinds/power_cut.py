@@ -15,11 +15,12 @@ from dataclasses import replace
 from typing import Final
 
 from argosy.base import syscalls
+from argosy.base.processes import is_still_running
 from argosy.deploy.chaos.components import NODE, LocalCluster, supervisor_pid
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 from argosy.deploy.chaos.kinds import holds
 from argosy.deploy.chaos.kinds.kill import kill_components
-from argosy.deploy.linux import children, time_limits
+from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import build_network
 from argosy.deploy.nodes import disk_shutdown, disks, image_recovery
@@ -139,7 +140,7 @@ def _find_disk(cluster: LocalCluster, name: str) -> tuple[str, int]:
 def _find_survivors(fault: Fault, names: Sequence[str]) -> dict[str, int]:
     """Return the PIDs, by name, of these targets' processes from before the cut that have not exited."""
     processes = fault.settings["processes"]
-    return {name: processes[name][0] for name in names if children.is_still_running(*processes[name])}
+    return {name: processes[name][0] for name in names if is_still_running(*processes[name])}
 
 
 def _discard_unsent_data_on_exit(pid: int) -> None:

@@ -25,6 +25,7 @@ from argosy.deploy.rootless import namespaces
 from argosy.deploy.spec.cluster import load_config
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
+from argosy.streaming.http1 import describe_connection_error
 from argosy.wire import http
 
 MAX_RATE: Final = 500.0
@@ -223,7 +224,7 @@ class TrafficProbe:
         except (TimeoutError, http.HttpTimeout):
             error = "timed out"
         except (OSError, http.HttpError) as failure:
-            error = http.describe_connection_error(failure).rpartition(": ")[2]
+            error = describe_connection_error(failure).rpartition(": ")[2]
         sample = Sample(sent_s, self._clock.monotonic() - sent_s, error, node if is_exposed else "")
         if error and source:
             source.update()

@@ -10,16 +10,18 @@ from pathlib import Path
 from urllib.parse import SplitResult, urlsplit
 
 from argosy.base.ip_families import is_ip_address
-from argosy.client import Client, Resource
+from argosy.base.processes import read_start_ticks
+from argosy.client import Client
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.pods.selectors import POD_TYPES, SERVICE_TYPES
-from argosy.deploy.linux import cgroups, children
+from argosy.deploy.linux import cgroups
 from argosy.deploy.nodes import service_rules
 from argosy.deploy.spec.cluster import load_config
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 FORMS = "service/NAME[:PORT][/PATH], pod/NAME[:PORT][/PATH], or an http://, https:// or tcp:// URL"
 
@@ -120,4 +122,4 @@ def _pod_netns(pod: JsonObject) -> str:
                 pids.append(int(path.parent.name))
     if not pids:
         raise FaultError(f"cannot probe from pod {meta.key(pod)}: it is not running on this machine")
-    return f"/proc/{min(pids, key=lambda pid: (children.read_start_ticks(pid), pid))}/ns/net"
+    return f"/proc/{min(pids, key=lambda pid: (read_start_ticks(pid), pid))}/ns/net"

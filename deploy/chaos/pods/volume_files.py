@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 from typing import Any, Final
 
-from argosy.client import Client, Resource
+from argosy.client import Client
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
@@ -14,6 +14,7 @@ from argosy.deploy.chaos.pods.selectors import POD_TYPES
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 PVC_TYPES: Final = ("pvc", "persistentvolumeclaim", "persistentvolumeclaims")
 SUPPORTED: Final = "only local-path PVCs and emptyDirs on disk can be corrupted"

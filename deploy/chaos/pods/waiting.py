@@ -7,12 +7,13 @@ import contextlib
 from collections.abc import Callable
 from typing import Final
 
-from argosy.client import Client, EventType
+from argosy.client import Client
 from argosy.deploy.chaos.fault import FaultError
 from argosy.objects import meta
 from argosy.objects.chaos import pod_faults
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.results import EventType
 
 APPLY_TIMEOUT_S: Final = 60.0
 HEAL_TIMEOUT_S: Final = 25.0

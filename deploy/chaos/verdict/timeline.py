@@ -10,7 +10,7 @@ from argosy.deploy.chaos.verdict.history import ClientOperation
 from argosy.deploy.chaos.verdict.result import ChaosTestResult
 from argosy.deploy.chaos.verdict.summary import describe_verdict
 from argosy.deploy.spec.layout import Layout
-from argosy.recording.file import RecordingLine
+from argosy.recording.file_format import RecordingLine
 
 MAX_STEPS: Final = 200
 BURST_GAP_S: Final = 2.0

@@ -26,12 +26,12 @@ from typing import Final
 
 from argosy.base import syscalls
 from argosy.base.errors import UserError
-from argosy.base.well_known import IMAGE_STORE_DIR, STATE_ROOT, SYSTEM_STATE_ROOT, TEMPLATES_DIR
+from argosy.base.well_known import DEFAULT_CLUSTER_NAME, IMAGE_STORE_DIR, STATE_ROOT, SYSTEM_STATE_ROOT, TEMPLATES_DIR
 from argosy.deploy.images.store import trees, users
 from argosy.deploy.images.store.trees import Summary
 from argosy.deploy.linux import locks
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec.layout import DEFAULT_CLUSTER_NAME, Layout
+from argosy.deploy.spec.layout import Layout
 from argosy.files import mounts, open_files
 from argosy.host import RealRng
 

@@ -23,10 +23,10 @@ import msgspec
 
 from argosy.base.errors import UserError
 from argosy.deploy.lifecycle.backup import checksum, partial_file, tar_members
-from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER as TRAILER_MEMBER
-from argosy.deploy.lifecycle.backup.errors import BackupError as BackupError
+from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.backup.extraction import Extractor
-from argosy.deploy.lifecycle.backup.writer import BackupWriter as BackupWriter
+from argosy.deploy.lifecycle.backup.writer import BackupWriter
 
 FORMAT_VERSION: Final = 2
 METADATA_FILE: Final = "backup.json"

@@ -12,8 +12,10 @@ from pathlib import Path
 
 from argosy.deploy.lifecycle import control_socket, image_loading, launch
 from argosy.deploy.lifecycle.backup import archive, cluster_files, etcd_source, store_snapshot, unsaved_volumes
-from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupWriter
+from argosy.deploy.lifecycle.backup.archive import BackupMetadata
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.backup.node_disks import NodeDisks
+from argosy.deploy.lifecycle.backup.writer import BackupWriter
 from argosy.deploy.lifecycle.crash_safety import losses
 from argosy.deploy.lifecycle.crash_safety.inventory import LostFilesError
 from argosy.deploy.linux import netns

@@ -18,7 +18,9 @@ from argosy.deploy.images import local_registry
 from argosy.deploy.join import discovery
 from argosy.deploy.lifecycle import bring_up, cleanup, launch
 from argosy.deploy.lifecycle.backup import archive, cluster_files, component_leases, unsaved_volumes
-from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
+from argosy.deploy.lifecycle.backup.archive import BackupMetadata, BackupReader
+from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.store import etcd_move
 from argosy.deploy.lifecycle.store.member_logs import BUMP_REVISIONS
 from argosy.deploy.linux import locks, netns
@@ -160,7 +162,7 @@ def _write_files(
     apart = (
         archive.TEMPLATE_FILE,
         archive.METADATA_FILE,
-        archive.TRAILER_MEMBER,
+        TRAILER_MEMBER,
         archive.ETCD_SNAPSHOT_FILE,
         archive.CONFIG_FILE,
     )

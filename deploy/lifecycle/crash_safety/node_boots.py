@@ -14,9 +14,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from argosy.base.processes import read_start_ticks
 from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up, cluster_nodes
-from argosy.deploy.linux import children, netns, time_limits
+from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.nodes import sandbox_check
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -186,10 +187,10 @@ async def _running_containers(socket_path: str) -> set[str]:
 def _boot_id(layout: Layout, node: str) -> str:
     """Return the boot ID that the node's kubelet reports now (`argosy.node_agent.machine.facts.boot_id`)."""
     kernel = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
-    return f"{kernel}-{children.read_start_ticks(cluster_nodes.running_pids(layout).get(node, 0))}"
+    return f"{kernel}-{read_start_ticks(cluster_nodes.running_pids(layout).get(node, 0))}"
 
 
 def _started_at(pid: int) -> float:
     """Return when a process started, in Unix seconds."""
     uptime_s = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
-    return RealClock().now() - uptime_s + children.read_start_ticks(pid) / os.sysconf("SC_CLK_TCK")
+    return RealClock().now() - uptime_s + read_start_ticks(pid) / os.sysconf("SC_CLK_TCK")

@@ -12,13 +12,12 @@ from pathlib import Path
 
 from argosy.base.errors import UserError
 from argosy.base.well_known import cluster_name_flag
-from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import cluster_files
 from argosy.deploy.lifecycle.crash_safety import losses
 from argosy.deploy.lifecycle.crash_safety.inventory import LostFilesError
 from argosy.deploy.lifecycle.store import damaged_members, running_members
 from argosy.deploy.machine import address_change, preflight
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
 
 
@@ -31,7 +30,7 @@ def check_can_start_again(layout: Layout, config: ClusterConfig, *, replaced: Co
 
     `replaced` has the lost files, or their directories, that the caller replaces while the cluster is stopped.
     """
-    saved = launch.require_config(layout)
+    saved = require_config(layout)
     losses.record_files(layout, saved)  # The stop does this too, and the next start judges by those records.
     try:
         found = losses.find_losses(layout, config)

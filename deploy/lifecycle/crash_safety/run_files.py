@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base import syscalls
+from argosy.base.processes import is_still_running, read_start_ticks
 from argosy.base.well_known import cluster_name_flag
 from argosy.daemon import fault_controls
 from argosy.deploy.chaos import journal
@@ -135,13 +136,13 @@ def _list_node_pids(layout: Layout) -> list[int]:
 
 def _terminate(pids: Collection[int], timeout_s: float) -> None:
     """Send SIGTERM, also to processes that a fault has paused, and wait until they exit or the time is up."""
-    started = {pid: children.read_start_ticks(pid) for pid in pids}
+    started = {pid: read_start_ticks(pid) for pid in pids}
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGTERM)
             os.kill(pid, signal.SIGCONT)
     wait_until(
-        lambda: not any(children.is_still_running(*item) for item in started.items()),
+        lambda: not any(is_still_running(*item) for item in started.items()),
         time_limits.step_timeout_s(timeout_s),
         launch.SLOW_POLL_S,
     )

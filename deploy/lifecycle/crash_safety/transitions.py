@@ -11,6 +11,7 @@ import json
 import os
 from collections.abc import Collection, Iterator
 
+from argosy.base.processes import is_still_running, read_start_ticks
 from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import run_files, unfinished
@@ -18,6 +19,7 @@ from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 
 
@@ -46,7 +48,7 @@ def _check_running_release(layout: Layout) -> None:
     except control_socket.ControlError:
         return
     # The single process of an API-only cluster names no release in 0.7.0 either.
-    if "release" not in response and not launch.require_config(layout).api_only:
+    if "release" not in response and not require_config(layout).api_only:
         which = cluster_name_flag(layout.name)
         raise launch.LaunchError(
             f"cluster {layout.name!r} was started by a release of Argosy before 0.7.0, so it must be stopped first; "
@@ -68,7 +70,7 @@ def record_starting_process(layout: Layout, pid: int) -> Iterator[None]:
     """Record the PID of the process that starts serving the cluster during the block.
     The process keeps starting if this command is killed, so the next command must be able to wait for it.
     """
-    write_private(layout.starting_file, json.dumps([pid, children.read_start_ticks(pid)]))
+    write_private(layout.starting_file, json.dumps([pid, read_start_ticks(pid)]))
     yield
     with contextlib.suppress(FileNotFoundError):
         os.unlink(layout.starting_file)
@@ -110,7 +112,7 @@ def _await_supervisor(layout: Layout) -> None:
         with open(layout.starting_file, "rb") as file:
             pid, ticks = json.load(file)
         limit_s = time_limits.step_timeout_s(launch.HEALTHY_TIMEOUT_S)
-        wait_until(lambda: not children.is_still_running(pid, ticks) or launch.is_running(layout), limit_s)
+        wait_until(lambda: not is_still_running(pid, ticks) or launch.is_running(layout), limit_s)
         os.unlink(layout.starting_file)
     if os.path.exists(layout.config_file) and is_stopping(layout):
         with contextlib.suppress(control_socket.ControlError):

@@ -20,8 +20,8 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from argosy.base.errors import UserError
+from argosy.base.processes import is_still_running, read_start_ticks
 from argosy.base.well_known import cluster_name_flag
-from argosy.deploy.linux import children
 from argosy.deploy.spec import ownership, restore_marker
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.shared_directory import create_state_dir
@@ -105,7 +105,7 @@ class ChangeTracker:
         Call this after validating the arguments and before changing anything. `details` are saved with the record.
         Raises OSError.
         """
-        record = ChangeRecord(command, subject, details, os.getpid(), children.read_start_ticks(os.getpid()))
+        record = ChangeRecord(command, subject, details, os.getpid(), read_start_ticks(os.getpid()))
         path = _path(self._layout, record)
         create_state_dir(self._layout)
         _write(path, record)
@@ -177,7 +177,7 @@ def _path(layout: Layout, record: ChangeRecord) -> str:
 
 
 def _is_running(record: ChangeRecord) -> bool:
-    return not record.failed and record.pid != os.getpid() and children.is_still_running(record.pid, record.ticks)
+    return not record.failed and record.pid != os.getpid() and is_still_running(record.pid, record.ticks)
 
 
 def _write(path: str, record: ChangeRecord) -> None:

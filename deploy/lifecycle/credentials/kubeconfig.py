@@ -15,17 +15,16 @@ from typing import Final
 
 from argosy import yaml_io
 from argosy.base.errors import UserError
-from argosy.base.well_known import context_name as context_name
+from argosy.base.well_known import context_name
 from argosy.deploy.lifecycle.credentials import foreign_entries
 from argosy.deploy.lifecycle.credentials.foreign_entries import (
     CLIENT_KEY_FIELD,
     NAMED_SECTIONS,
     Identity,
+    KubeconfigData,
     list_section,
 )
-from argosy.deploy.lifecycle.credentials.foreign_entries import KubeconfigData as KubeconfigData
 from argosy.deploy.linux import locks
-from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig as build_admin_kubeconfig
 from argosy.files import atomic_file
 
 LOCK_TIMEOUT_S: Final = 5.0

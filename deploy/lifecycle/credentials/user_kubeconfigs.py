@@ -19,12 +19,14 @@ from argosy import logs
 from argosy.base import well_known
 from argosy.base.errors import describe_error
 from argosy.base.ip_families import join_host_port
+from argosy.base.well_known import context_name
 from argosy.deploy.lifecycle.credentials import kubeconfig
-from argosy.deploy.lifecycle.credentials.foreign_entries import Identity
+from argosy.deploy.lifecycle.credentials.foreign_entries import Identity, KubeconfigData
 from argosy.deploy.lifecycle.credentials.kubeconfig import KubeconfigError
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec import cluster
+from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import LOOPBACK
 
@@ -52,7 +54,7 @@ def get_sudo_user(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
         return None
 
 
-def merge(environment: Mapping[str, str], added: kubeconfig.KubeconfigData, own: Identity | None = None) -> list[str]:
+def merge(environment: Mapping[str, str], added: KubeconfigData, own: Identity | None = None) -> list[str]:
     """Merge `added` into the kubeconfigs of root and the sudo user. Raises KubeconfigError.
 
     Return a note for the user about each kubeconfig in which entries that are not `own` were renamed.
@@ -83,7 +85,7 @@ def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: 
     here[SERVER_KEY] = server
     found = [item for item in _known(layout) if item != here][1 - MAX_REMEMBERED_LOCATIONS :]
     write_private(layout.kubeconfigs_file, json.dumps([*found, here], indent=1))
-    notes = merge(environment, kubeconfig.build_admin_kubeconfig(layout.name, server, layout), identify(layout))
+    notes = merge(environment, build_admin_kubeconfig(layout.name, server, layout), identify(layout))
     clear_discovery_cache(environment, server)
     return notes
 
@@ -91,7 +93,7 @@ def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: 
 def identify(layout: Layout) -> Identity | None:
     """Return what shows a kubeconfig's entries to be this cluster's, or None if it has no credentials here."""
     try:
-        found = Identity.of(kubeconfig.build_admin_kubeconfig(layout.name, "", layout))
+        found = Identity.of(build_admin_kubeconfig(layout.name, "", layout))
     except OSError:
         return None
     servers = {item[SERVER_KEY] for item in _known(layout) if SERVER_KEY in item}
@@ -126,8 +128,8 @@ def update_admin_certificate(layout: Layout) -> None:
 
     A kubeconfig that cannot be updated only causes a warning in the log. Raises OSError.
     """
-    names = (kubeconfig.context_name(layout.name), kubeconfig.kind_context_name(layout.name))
-    renewed = [kubeconfig.build_admin_kubeconfig(layout.name, "", layout, name) for name in names]
+    names = (context_name(layout.name), kubeconfig.kind_context_name(layout.name))
+    renewed = [build_admin_kubeconfig(layout.name, "", layout, name) for name in names]
 
     def update(one: Mapping[str, str]) -> None:
         for config in renewed:

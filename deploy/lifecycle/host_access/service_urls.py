@@ -13,13 +13,13 @@ from typing import Final
 
 from argosy.base.errors import UserError
 from argosy.base.ip_families import format_url_host, ip_family, join_host_port
-from argosy.base.well_known import cluster_name_flag
+from argosy.base.well_known import HOLLOW_LABEL, cluster_name_flag
 from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.network import machine_link
 from argosy.deploy.nodes import service_rules
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, address_in_family, control_plane_ip
+from argosy.deploy.spec.layout import Layout, address_in_family, control_plane_ip
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.processes import HTTP_PORT, HTTPS_PORT, local_domain
 from argosy.deploy.spec.topology import LOOPBACK

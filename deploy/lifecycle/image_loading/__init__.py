@@ -17,8 +17,7 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.images import catalog, node_sync
 from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable
-from argosy.deploy.images.node_sync import ImportFailed
-from argosy.deploy.images.node_sync import builtin_archive_path as builtin_archive_path
+from argosy.deploy.images.node_sync import ImportFailed, builtin_archive_path
 from argosy.deploy.lifecycle.cluster_nodes import running_pids, runtime_socket
 from argosy.deploy.lifecycle.launch import SLOW_POLL_S, LaunchError, format_log_tail
 from argosy.deploy.linux import locks, netns, time_limits

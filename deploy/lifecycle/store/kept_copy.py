@@ -12,12 +12,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from argosy.base.well_known import cluster_name_flag
-from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import create
 from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.store import control_planes, divergence, member_calls, store_members
 from argosy.deploy.lifecycle.store.divergence import MemberCopy
-from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, require_config
 from argosy.deploy.spec.layout import Layout, etcd_member_name
 
 
@@ -39,7 +38,7 @@ def keep_copy(layout: Layout, kept: str, change: unfinished.ChangeTracker, *, fo
     `force` also discards members that do not respond, whose copy cannot be backed up. Raises ConfigError,
     BackupError, EtcdUnavailableError, EtcdMembershipError, ControlError or OSError.
     """
-    config = launch.require_config(layout)
+    config = require_config(layout)
     member_calls.require_member(layout, config, kept)
     copies = divergence.find_diverged_copies(layout, config)
     outcome = Outcome(had_alarm=bool(copies))

@@ -31,7 +31,7 @@ from argosy.deploy.lifecycle.store.cluster_service import (
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.nodes import disks
-from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, EtcdMemberConfig
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, EtcdMemberConfig, require_config
 from argosy.deploy.spec.layout import Layout, etcd_member_name
 from argosy.deploy.spec.topology import EtcdMemberLocation, Topology
 from argosy.objects.errors import ApiError
@@ -75,7 +75,7 @@ def run_member_command(layout: Layout, command: str, name: str) -> None:
     Raises ConfigError, EtcdMembershipError or ControlError.
     """
     control_socket.call(layout, "reload", timeout_s=time_limits.step_timeout_s(control_socket.CALL_TIMEOUT_S))
-    members = launch.require_config(layout).etcd_members
+    members = require_config(layout).etcd_members
     member = next((item for item in members if etcd_member_name(item.number) == name), None)
     if member is None and command == "store remove":
         _delete_data(layout, name)
@@ -106,7 +106,7 @@ def add_member(layout: Layout, number: int = 0) -> str:
     """Add an etcd member, or finish adding one, and return its name. Raises ConfigError, EtcdMembershipError,
     ControlError.
     """
-    former = config = launch.require_config(layout)
+    former = config = require_config(layout)
     check_members_changeable(config)
     members = config.etcd_members
     begun = next((item for item in members if _is_joining(item)), None)
@@ -134,7 +134,7 @@ def add_member(layout: Layout, number: int = 0) -> str:
 
 def remove_member(layout: Layout, name: str) -> None:
     """Remove a member, its process and its data. Raises ConfigError, EtcdMembershipError, ControlError."""
-    config = launch.require_config(layout)
+    config = require_config(layout)
     old = check_removable(config, name)
     disks.check_deletable(layout.etcd_data_dir(name), layout.etcd_data_dir(name))
     others = [item for item in config.etcd_members if item != old]
@@ -158,7 +158,7 @@ def replace_member(layout: Layout, name: str) -> None:
     """Replace a member, such as one that lost its disk, with an empty one. Raises what `add_member` and
     `remove_member` do.
     """
-    config = launch.require_config(layout)
+    config = require_config(layout)
     if all(etcd_member_name(item.number) != name for item in config.etcd_members if _is_joining(item)):
         remove_member(layout, name)
     add_member(layout, int(name.rpartition("-")[2]))
@@ -169,7 +169,7 @@ def resize(
 ) -> None:
     """Add or remove members one at a time, newest removed first, until there are `count`."""
     while True:
-        config = launch.require_config(layout)
+        config = require_config(layout)
         members = config.etcd_members
         if len(members) == count and all(item.serves for item in members):
             return
@@ -225,7 +225,7 @@ def _wait_for_api_servers(layout: Layout) -> None:
     Otherwise the next membership change could leave one with no reachable member. Listing ComponentStatuses makes an
     API server refresh its list. One that does not respond gets the members from its flags when it restarts.
     """
-    serving = sum(item.serves for item in launch.require_config(layout).etcd_members)
+    serving = sum(item.serves for item in require_config(layout).etcd_members)
 
     async def has_all_members(client: Client) -> bool:
         found = await client.componentstatuses.list()
@@ -245,7 +245,7 @@ def wait_for_reloaded_caches(layout: Layout) -> None:
 
 
 def _poll_api_servers(layout: Layout, is_done: Callable[[Client], Awaitable[bool]]) -> None:
-    config, pki = launch.require_config(layout), layout.pki_dir
+    config, pki = require_config(layout), layout.pki_dir
     tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
 
     async def follows(path: str) -> None:

@@ -30,7 +30,8 @@ from argosy.base.well_known import TEMPLATES_DIR
 from argosy.deploy.images.store import entries, migration, trees, users
 from argosy.deploy.images.store.trees import Summary
 from argosy.deploy.lifecycle.backup import archive
-from argosy.deploy.lifecycle.backup.archive import BackupError, BackupReader, NewerFormatError
+from argosy.deploy.lifecycle.backup.archive import BackupReader, NewerFormatError
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.templates.workloads import Workload
 from argosy.deploy.linux import locks
 from argosy.deploy.rootless import user_namespace

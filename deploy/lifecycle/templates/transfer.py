@@ -11,7 +11,8 @@ import msgspec
 from argosy.base import well_known
 from argosy.deploy.images.store import entries, trees, users
 from argosy.deploy.lifecycle.backup import archive
-from argosy.deploy.lifecycle.backup.archive import BackupError, BackupReader, NewerFormatError
+from argosy.deploy.lifecycle.backup.archive import BackupReader, NewerFormatError
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.templates import directory
 from argosy.deploy.lifecycle.templates.directory import BACKUP_FILE, IMAGES_DIR, Description, Template, TemplateError
 from argosy.deploy.nodes import containerd

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from argosy.base import component_pods
+from argosy.base.processes import is_still_running, read_start_ticks
 from argosy.deploy.linux import children
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -69,13 +70,13 @@ class ProxyFinder:
         if node is None or not node.pid:
             is_booting = node is not None and not node.last_exit
             return ProcessState(0, self._state.restarts, node_problem="" if is_booting else "is down")
-        if not children.is_still_running(self._state.pid, self._start_ticks):
+        if not is_still_running(self._state.pid, self._start_ticks):
             self._state = ProcessState()
             for service in read_service_statuses(f"/proc/{node.pid}/root"):
                 if service["name"] == "proxy":
                     pid = map_to_host_pids(node.pid).get(service["pid"], 0)
                     self._state = ProcessState(pid, service["restarts"], service["exit"])
-            self._start_ticks = children.read_start_ticks(self._state.pid)
+            self._start_ticks = read_start_ticks(self._state.pid)
         if children.is_stopped(self._state.pid) and children.is_stopped(node.pid):
             return self._state._replace(node_problem="is paused")
         return self._state

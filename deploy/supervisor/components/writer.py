@@ -20,8 +20,9 @@ from argosy.objects.merge_patch import is_equal_ignoring_nulls
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Client, Resource
+    from argosy.client import Client
     from argosy.deploy.supervisor.components.replacements import Replacements
+    from argosy.sdk.resource import Resource
 
 
 class ComponentWriter:

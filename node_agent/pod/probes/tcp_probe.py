@@ -7,7 +7,7 @@ import asyncio
 from argosy.node_agent.pod.probes.http_action import resolve_port
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.objects.types import JsonObject
-from argosy.wire.http import describe_connection_error
+from argosy.streaming.http1 import describe_connection_error
 
 
 async def probe_tcp(action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:

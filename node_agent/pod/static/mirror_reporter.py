@@ -8,11 +8,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
-from argosy.client import Resource
 from argosy.host import Host
 from argosy.node_agent.pod.status.reporter import PodStatusReporter
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.tasks import background
 
 STATUS_WRITE_TIMEOUT_S = 2.0

@@ -9,13 +9,13 @@ from __future__ import annotations
 import asyncio
 
 from argosy import logs
-from argosy.client import PatchType, Resource
 from argosy.host import Host
 from argosy.kinds.gated_fields import without_disabled_status
 from argosy.node_agent.pod.status.status_patch import apply_status, status_patch
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType, Resource
 
 log = logs.get("node_agent.pod.status.reporter")
 

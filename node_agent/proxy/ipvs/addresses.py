@@ -6,8 +6,9 @@ import ipaddress
 import json
 from dataclasses import dataclass
 
+from argosy.base.ip_families import IpFamily
 from argosy.node_agent.proxy.lb_announcer import is_balancer_address
-from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ip_family
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ip_family
 from argosy.pod_network import ipvs
 
 

@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from typing import Final
 
+from argosy.base.ip_families import IpFamily
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy.iptables import PortsByService
 from argosy.node_agent.proxy.ipvs import rules, servers
@@ -18,7 +19,7 @@ from argosy.node_agent.proxy.ipvs.addresses import NodeAddresses, parse_addresse
 from argosy.node_agent.proxy.ipvs.servers import Frontend, Listing, VirtualServer
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.nftables_rules import ServiceRules
-from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ServicePort, ip_family
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort, ip_family
 from argosy.pod_network import ipvs
 
 SYSCTLS: Final = {

@@ -13,13 +13,14 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from argosy.client import Client, EventType
+from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.etcd.local import InProcessEtcd
 from argosy.host import real_host
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
+from argosy.sdk.results import EventType
 from argosy.wire import pki
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Tls

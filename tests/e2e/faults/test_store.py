@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.linux.children import read_start_ticks
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 from argosy.testing import Cluster, run

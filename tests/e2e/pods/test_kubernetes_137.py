@@ -16,12 +16,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
 from argosy.base import pem
-from argosy.client import Client, EventType, Resource
+from argosy.client import Client
 from argosy.node_agent.volumes.certificates.keys import generate_key_and_request
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType
+from argosy.sdk.resource import PatchType, Resource
+from argosy.sdk.results import EventType
 from argosy.testing import Cluster
 from tests.e2e.pods import mutual_tls
 from tests.e2e.python_pod import python_mounts

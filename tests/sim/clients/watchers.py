@@ -11,12 +11,12 @@ from collections.abc import AsyncIterator, Sequence
 
 import orjson
 
-from argosy.client import EventType
 from argosy.etcd.state.key_version import KeyVersion
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.pb import etcd_pb2 as pb
+from argosy.sdk.results import EventType
 from argosy.wire.rpc import RpcError
 from tests.sim.ledger import Ledger
 from tests.sim.world import World

@@ -11,7 +11,6 @@ from typing import ClassVar
 
 import orjson
 
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
@@ -21,6 +20,7 @@ from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.tasks import background
 from tests.sim.patience import retry_until_done
 from tests.sim.world import ADDED_NODE_CPUS, IMAGE, World

@@ -8,13 +8,15 @@ from collections.abc import Awaitable, Callable
 import orjson
 import pytest
 
-from argosy.client import SERVICE, Client, retry_conflicts
+from argosy.client import Client
 from argosy.host import SeededRng
 from argosy.kinds import BUILTIN_KINDS
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
+from argosy.sdk.caller import SERVICE
+from argosy.sdk.conflicts import retry_conflicts
 from argosy.sdk.pods import Pods
 from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork

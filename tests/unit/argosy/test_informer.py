@@ -5,9 +5,10 @@ from collections.abc import Awaitable, Callable
 
 from argosy.client import Client
 from argosy.host import SeededRng
-from argosy.informer import Cache, Informer, InformerFactory, by_label
+from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.listing.cache import Cache, by_label
 from argosy.simulation.core import virtual
 from argosy.tasks import background
 from argosy.tasks.slices import SLICE_ITEMS

@@ -12,7 +12,8 @@ from argosy.etcd import sim_member
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import RaftEngine
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
-from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed
+from argosy.etcd.storage.wal import Wal, WalFailed
+from argosy.etcd.storage.wal_format import WalCorrupt
 from argosy.simulation.core import virtual
 from tests.scene import scene, virtual_time
 from tests.soak import SOAKING, choose_seeds

@@ -2,8 +2,8 @@
 
 import pytest
 
-from argosy.informer import Cache
 from argosy.objects.types import JsonObject
+from argosy.sdk.listing.cache import Cache
 from tests import mutation_detector as module
 from tests.mutation_detector import MutationDetector
 

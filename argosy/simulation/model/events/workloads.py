@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy.client import Resource
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.simulation.core.cluster import SimulatedCluster
 from argosy.simulation.model.model import Model
 from argosy.simulation.model.scaling import REPLICATED_KINDS

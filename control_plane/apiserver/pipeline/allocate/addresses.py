@@ -13,7 +13,7 @@ from typing import Final
 from argosy.control_plane.apiserver.pipeline.allocate.ranges import AddressRange, RangeExhausted
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.host import Host
 from argosy.kinds.networking import ip_address, service_cidr
 from argosy.objects import meta

@@ -11,7 +11,7 @@ import ipaddress
 from collections.abc import Callable
 from typing import Final
 
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.host import Rng
 
 NODE_PORT_KEY_PREFIX: Final = REGISTRY_PREFIX + "argosy/servicenodeports/"

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion
-from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, META_V1_PREFIX
+from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION, META_V1_PREFIX
 from argosy.control_plane.apiserver.types.schema.structural.structure import META_FIELDS
 from argosy.objects.types import JsonObject
 

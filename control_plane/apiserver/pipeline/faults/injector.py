@@ -25,7 +25,7 @@ from argosy.kinds.chaos.group import GROUP
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.recording.file import encode_line
+from argosy.recording.file_format import encode_line
 from argosy.recording.part import PartWriter
 from argosy.tasks import background
 

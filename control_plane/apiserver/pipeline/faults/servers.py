@@ -9,7 +9,8 @@ from __future__ import annotations
 import contextlib
 from typing import Final
 
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage, RevisionConflict
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, RevisionConflict
 
 PREFIX: Final = REGISTRY_PREFIX + "argosy/fault-injectors/"
 

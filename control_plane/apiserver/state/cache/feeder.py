@@ -45,7 +45,8 @@ from argosy.control_plane.apiserver.state.storage.etcd import (
     WatchRequests,
     prefix_range_end,
 )
-from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage, StoredValue
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, StoredValue
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb

@@ -25,7 +25,6 @@ from argosy.control_plane.apiserver.state.storage.etcd import (
     ResponseTooLarge,
     prefix_range_end,
 )
-from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX as REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.leases import LeasePool
 from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags, strip_tag
 from argosy.objects import errors

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
 
-from argosy.control_plane.apiserver.types.schema.catalog import META_V1_PREFIX, DefinitionCatalog, GroupVersionKind
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog, GroupVersionKind
+from argosy.control_plane.apiserver.types.schema.definitions import META_V1_PREFIX
 from argosy.objects.types import JsonObject
 
 JSON_MEDIA_TYPE: Final = "application/json"

@@ -16,11 +16,8 @@ from argosy.control_plane.apiserver.types.openapi.path_operation import (
     body_schema,
     group_by_path,
 )
-from argosy.control_plane.apiserver.types.schema.catalog import (
-    INT_OR_STRING_DEFINITION,
-    QUANTITY_DEFINITION,
-    ref_name,
-)
+from argosy.control_plane.apiserver.types.schema.catalog import ref_name
+from argosy.control_plane.apiserver.types.schema.definitions import INT_OR_STRING_DEFINITION, QUANTITY_DEFINITION
 from argosy.objects.types import JsonObject
 
 _SCHEMAS: Final = "#/components/schemas/"

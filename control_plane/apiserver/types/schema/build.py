@@ -10,11 +10,11 @@ from collections.abc import Mapping
 
 from argosy.api_types import empty_values, messages
 from argosy.api_types.messages import ProtoField
-from argosy.control_plane.apiserver.types.schema.catalog import (
+from argosy.control_plane.apiserver.types.schema.catalog import ref_name
+from argosy.control_plane.apiserver.types.schema.definitions import (
     INT_OR_STRING_DEFINITION,
     META_V1_PREFIX,
     QUANTITY_DEFINITION,
-    ref_name,
 )
 from argosy.control_plane.apiserver.types.schema.types import (
     ANY_TYPE,

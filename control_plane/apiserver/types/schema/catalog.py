@@ -10,14 +10,12 @@ from functools import lru_cache
 from typing import Any
 
 from argosy.base import optional_dependencies
-from argosy.base.well_known import KUBERNETES_VERSION as KUBERNETES_VERSION
-from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION as GVK_EXTENSION
+from argosy.base.well_known import KUBERNETES_VERSION
 from argosy.control_plane.apiserver.types.schema.definitions import (
-    INT_OR_STRING_DEFINITION as INT_OR_STRING_DEFINITION,
+    GVK_EXTENSION,
+    META_V1_PREFIX,
+    DefinitionBuilder,
 )
-from argosy.control_plane.apiserver.types.schema.definitions import META_V1_PREFIX as META_V1_PREFIX
-from argosy.control_plane.apiserver.types.schema.definitions import QUANTITY_DEFINITION as QUANTITY_DEFINITION
-from argosy.control_plane.apiserver.types.schema.definitions import DefinitionBuilder
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 from argosy.versions import current as current_features

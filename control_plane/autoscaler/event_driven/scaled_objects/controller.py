@@ -8,7 +8,6 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import GROUP, VERSION
 from argosy.control_plane.autoscaler.event_driven.keda_status import TRIGGER_ERROR_REASON, build_not_ready_status
@@ -47,6 +46,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from argosy.wire.http import HttpClient, StreamHttpClient
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network

@@ -16,7 +16,7 @@ from argosy.control_plane.autoscaler.event_driven.triggers.kafka_lag import Part
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TRIGGER_TIMEOUT_S, TriggerReadError
 from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
-from argosy.wire.http import describe_connection_error
+from argosy.streaming.http1 import describe_connection_error
 
 Address = tuple[str, int]
 _LATEST: Final = -1

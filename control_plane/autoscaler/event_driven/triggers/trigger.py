@@ -13,7 +13,8 @@ from typing import Final, Protocol
 from argosy.base import optional_dependencies
 from argosy.host import Clock
 from argosy.lookup.service_lookup import ServiceLookup
-from argosy.wire.http import HttpClient, describe_connection_error
+from argosy.streaming.http1 import describe_connection_error
+from argosy.wire.http import HttpClient
 from argosy.wire.rpc import Network
 
 TRIGGER_TIMEOUT_S: Final = 10.0

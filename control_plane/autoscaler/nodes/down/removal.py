@@ -11,7 +11,6 @@ from enum import Enum, auto
 from typing import Final
 
 from argosy import logs
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.down import drain
 from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
@@ -24,6 +23,7 @@ from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 log = logs.get("autoscaler.nodes.removal")
 

@@ -7,13 +7,13 @@ from typing import Final
 
 from argosy import yaml_io
 from argosy.cel.patterns import Pattern, PatternError, compile_pattern
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.nodes.status import NAMESPACE
 from argosy.control_plane.autoscaler.nodes.up.expanders import lowest_cost_options
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption
 from argosy.events import EventRecorder
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 
 PRIORITY_CONFIG_MAP: Final = "cluster-autoscaler-priority-expander"
 PRIORITIES_KEY: Final = "priorities"

@@ -12,6 +12,7 @@ from argosy.base.ip_families import join_host_port
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.verdict.workloads.address import Address
 from argosy.deploy.chaos.verdict.workloads.base import CannotDelete, Connection, Rejected, Resolver, Server, Workload
+from argosy.streaming.http1 import describe_connection_error
 from argosy.wire import http
 
 PLACEHOLDER: Final = "{key}"
@@ -113,4 +114,4 @@ class _Http(Connection):
 
 def _describe(error: http.HttpError) -> str:
     """Describe a failure without its URL, so that equal failures can be counted together."""
-    return http.describe_connection_error(error).rpartition(": ")[2]
+    return describe_connection_error(error).rpartition(": ")[2]

@@ -17,7 +17,6 @@ from typer.testing import CliRunner
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.cli import app
 from argosy.cli.app import COMMANDS, build_app, commands_to_load
-from argosy.deploy.lifecycle import launch
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
 
@@ -134,7 +133,7 @@ def test_ctrl_c_during_start_reports_the_cluster_state(monkeypatch: pytest.Monke
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(launch, "require_config", interrupt)
+    monkeypatch.setattr("argosy.deploy.spec.cluster.require_config", interrupt)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setattr(sys, "argv", ["argosy", "start", "--name", "mine"])
     for command, said in (("start", "start --name mine` to continue"), ("status", "Interrupted.\n")):
@@ -161,7 +160,7 @@ def test_usage_names_argosy_when_it_runs_as_a_module() -> None:
 
 INTERRUPTED_AT = """
 import runpy, signal, time
-from argosy.deploy.lifecycle import launch
+from argosy.deploy.spec import cluster
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -177,7 +176,7 @@ def require_config(_):
     {code}
     time.sleep(60)
 
-launch.require_config = require_config
+cluster.require_config = require_config
 runpy.run_module("argosy.cli", run_name="__main__")
 """
 

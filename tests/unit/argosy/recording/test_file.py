@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.recording import file
-from argosy.recording.file import RecordingError
+from argosy.recording.file_format import RecordingError, RecordingLine, encode_line
 from argosy.recording.history import History
 from tests.stored import RECORDINGS
 
@@ -23,7 +23,7 @@ LOGS = st.lists(st.builds(lambda text: {"type": "log", "t": 2.0, "text": text}, 
 
 @given(LOGS, st.sampled_from(["r.jsonl", "r.jsonl.gz"]))
 def test_truncated_recording_yields_every_complete_line(
-    tmp_path_factory: pytest.TempPathFactory, logs: list[file.RecordingLine], name: str
+    tmp_path_factory: pytest.TempPathFactory, logs: list[RecordingLine], name: str
 ) -> None:
     path, lines = tmp_path_factory.mktemp("cut") / name, [FIRST, *logs]
     file.write_recording(path, lines)
@@ -31,7 +31,7 @@ def test_truncated_recording_yields_every_complete_line(
     for size in range(len(whole), -1, -1):
         os.truncate(path, size)
         plain = zlib.decompressobj(31).decompress(whole[:size]) if name.endswith(".gz") else whole[:size]
-        count = sum(b"".join(map(file.encode_line, lines[: at + 1]))[:-1] in plain for at in range(len(lines)))
+        count = sum(b"".join(map(encode_line, lines[: at + 1]))[:-1] in plain for at in range(len(lines)))
         if count:
             assert list(file.read_recording(path)) == lines[:count]
         else:
@@ -56,7 +56,7 @@ def test_overwritten_recording_is_private(tmp_path: Path) -> None:
 
 def test_bom_crlf_and_unknown_line_types_are_tolerated(tmp_path: Path) -> None:
     later = {"type": "weather", "t": 3}
-    (tmp_path / "r").write_bytes(b"\xef\xbb\xbf" + b"\r\n\r\n".join(file.encode_line(x)[:-1] for x in (FIRST, later)))
+    (tmp_path / "r").write_bytes(b"\xef\xbb\xbf" + b"\r\n\r\n".join(encode_line(x)[:-1] for x in (FIRST, later)))
     assert list(file.read_recording(tmp_path / "r")) == [FIRST, later]
 
 
@@ -69,17 +69,17 @@ def test_invalid_unicode_is_replaced_on_write(tmp_path: Path) -> None:
     ("content", "said"),
     [
         (b"apiVersion: v1\n", "is not a recording; create one with `argosy record save FILE`"),
-        (file.encode_line({**FIRST, "version": 2}), "format version 2, but this release reads only version 1"),
-        (file.encode_line(FIRST) + b"{oops\n", "damaged: line 2"),
-        (file.encode_line(FIRST) + b'{"type":"change","t":2}\n', "damaged: line 2"),
-        (file.encode_line(FIRST) + b'\n\n{"type":"log","t":2,"text":"x","pod":"a/b"}\n', "line 4: .* field `uid`"),
+        (encode_line({**FIRST, "version": 2}), "format version 2, but this release reads only version 1"),
+        (encode_line(FIRST) + b"{oops\n", "damaged: line 2"),
+        (encode_line(FIRST) + b'{"type":"change","t":2}\n', "damaged: line 2"),
+        (encode_line(FIRST) + b'\n\n{"type":"log","t":2,"text":"x","pod":"a/b"}\n', "line 4: .* field `uid`"),
         (
-            file.encode_line(FIRST) + b'{"type":"log","t":2,"text":5}\n',
+            encode_line(FIRST) + b'{"type":"log","t":2,"text":5}\n',
             r"line 2: Expected `str`, got `int` - at `\$.text`",
         ),
-        (file.encode_line(FIRST) + b'{"type":"end","t":1e300}\n', r"line 2: .* at `\$.t`"),
-        (file.encode_line(FIRST).decode().encode("utf-16"), "is in UTF-16"),
-        (gzip.compress(file.encode_line(FIRST))[:12] + b"\xff" * 60, "damaged|not a recording"),
+        (encode_line(FIRST) + b'{"type":"end","t":1e300}\n', r"line 2: .* at `\$.t`"),
+        (encode_line(FIRST).decode().encode("utf-16"), "is in UTF-16"),
+        (gzip.compress(encode_line(FIRST))[:12] + b"\xff" * 60, "damaged|not a recording"),
     ],
 )
 def test_invalid_recording_is_rejected(tmp_path: Path, content: bytes, said: str) -> None:
@@ -103,6 +103,6 @@ def test_recordings_from_earlier_releases_are_readable(archive: Path, name: str,
 
 
 def test_a_line_that_is_too_long_is_rejected(tmp_path: Path) -> None:
-    (tmp_path / "r").write_bytes(gzip.compress(file.encode_line(FIRST) + bytes(file.MAX_LINE_BYTES + 1), 1))
+    (tmp_path / "r").write_bytes(gzip.compress(encode_line(FIRST) + bytes(file.MAX_LINE_BYTES + 1), 1))
     with pytest.raises(RecordingError, match="a line longer than 64 MiB"):
         list(file.read_recording(tmp_path / "r"))

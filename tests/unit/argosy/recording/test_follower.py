@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from argosy.host import RealFile
 from argosy.objects.types import JsonObject
 from argosy.recording import file, follower, line_converter, part, recording_dir
-from argosy.recording.file import RecordingLine, encode_line
+from argosy.recording.file_format import RecordingLine, encode_line
 from argosy.recording.follower import RecordingFollower
 from argosy.recording.history import History, resolve_patches
 from argosy.recording.part import PartWriter

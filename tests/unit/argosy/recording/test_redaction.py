@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from argosy.recording import redaction
-from argosy.recording.redaction import REDACTED
+from argosy.recording.credentials import REDACTED
 
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"password": "aHVudGVyMnh4"}}
 """A Secret whose password is `hunter2xx`."""

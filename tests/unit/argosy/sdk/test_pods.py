@@ -6,10 +6,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import orjson
 import pytest
 
-from argosy.client import SERVICE, STATUS_KEY, Client
+from argosy.client import Client
 from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import SERVICE, STATUS_KEY
 from argosy.sdk.pods import MAX_LINE_BYTES
 from argosy.sdk.process import LINGER_S
 from argosy.simulation.core import virtual

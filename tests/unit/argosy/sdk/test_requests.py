@@ -12,10 +12,12 @@ import orjson
 import pytest
 
 from argosy import ApiError, Client, SyncClient
-from argosy.client import STATUS_KEY, WARNINGS_KEY, api_error, retry_conflicts
+from argosy.client import WARNINGS_KEY, api_error
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import raw_response
+from argosy.sdk.caller import STATUS_KEY
+from argosy.sdk.conflicts import retry_conflicts
 from argosy.sdk.server_warnings import ApiWarning
 from argosy.sdk.writing import write_log
 from argosy.wire.rpc import Code, RpcError

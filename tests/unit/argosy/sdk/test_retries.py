@@ -11,10 +11,10 @@ import orjson
 import pytest
 
 from argosy import ApiError, Client, Informer
-from argosy.client import SERVICE, STATUS_KEY
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import retries
+from argosy.sdk.caller import SERVICE, STATUS_KEY
 from argosy.sdk.raw_response import status_error_of
 from argosy.sdk.watch import Follower
 from argosy.simulation.core import virtual

@@ -6,11 +6,12 @@ from collections.abc import Awaitable, Callable
 import orjson
 import pytest
 
-from argosy.client import SERVICE, STATUS_KEY, Client, Event, EventType
+from argosy.client import Client
 from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
-from argosy.sdk.results import INITIAL_EVENTS_END_ANNOTATION
+from argosy.sdk.caller import SERVICE, STATUS_KEY
+from argosy.sdk.results import INITIAL_EVENTS_END_ANNOTATION, Event, EventType
 from argosy.sdk.watch import is_condition_met
 from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork

@@ -4,7 +4,8 @@ import re
 from pathlib import Path
 
 from argosy.control_plane.apiserver.types.schema import added_types
-from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, ref_name
+from argosy.control_plane.apiserver.types.schema.catalog import ref_name
+from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION
 from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.gated_fields import expand_paths
 from argosy.versions.releases import RELEASE_CHANGES

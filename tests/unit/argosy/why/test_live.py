@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field, replace
 
-from argosy.client import ObjectList
 from argosy.control_plane.autoscaler.nodes.status import ScanReport, StatusRenderer
 from argosy.objects import errors, meta, selectors
+from argosy.sdk.results import ObjectList
 from argosy.why import live
 from tests.scene import scene, virtual_time
 from tests.unit.argosy.why.objects import (

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-from argosy.client import Client, EventType
+from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.request import User
@@ -20,6 +20,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.results import EventType
 from argosy.simulation.core import virtual
 from argosy.wire import pki
 from argosy.wire.memory import MemoryNetwork

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from argosy.client import PatchType
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 

@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
-from argosy.client import Client, EventType
+from argosy.client import Client
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.daemonset.pods import target_node
 from argosy.control_plane.controllers.manager import ControllerManager
@@ -13,6 +13,7 @@ from argosy.host import Host, SeededRng
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.results import EventType
 from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi

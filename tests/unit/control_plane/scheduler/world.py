@@ -6,7 +6,6 @@ import textwrap
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Any
 
-from argosy.client import Event, EventType, ObjectList, PatchType
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.host import Host
@@ -14,6 +13,8 @@ from argosy.kinds import KINDS
 from argosy.objects import conditions, errors, field_selectors, meta
 from argosy.objects.types import JsonObject
 from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
+from argosy.sdk.resource import PatchType
+from argosy.sdk.results import Event, EventType, ObjectList
 from argosy.sdk.traffic import WriteTracker
 from argosy.simulation.core import virtual
 from argosy.wire.http import MemoryHttpClient

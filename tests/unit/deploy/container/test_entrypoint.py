@@ -6,7 +6,6 @@ import pytest
 
 from argosy.base import well_known
 from argosy.deploy.container import entrypoint, readiness
-from argosy.deploy.linux import children
 from argosy.deploy.machine import packages
 from argosy.deploy.spec import cluster
 from tests.e2e.container.image import list_debian_packages
@@ -43,6 +42,6 @@ def test_a_long_grace_period_raises_the_kubelets() -> None:
 def test_a_killed_containers_files_do_not_make_the_next_life_ready(monkeypatch: pytest.MonkeyPatch) -> None:
     readiness.mark_ready("kept")
     assert readiness.has_started()
-    monkeypatch.setattr(children, "read_start_ticks", lambda _: 1)
+    monkeypatch.setattr(readiness, "read_start_ticks", lambda _: 1)
     with pytest.raises(readiness.NotReadyError, match="starting or stopping"):
         readiness.check_health()

@@ -14,7 +14,9 @@ import msgspec
 import pytest
 
 from argosy.deploy.lifecycle.backup import archive, cluster_files, restore
-from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
+from argosy.deploy.lifecycle.backup.archive import BackupMetadata, BackupReader
+from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.spec import port_mapping, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -99,14 +101,14 @@ def metadata_member(number: int = archive.FORMAT_VERSION) -> tuple[tarfile.TarIn
         (build_tar(member("other")), "is not a backup"),
         (build_tar(metadata_member()), "is truncated"),
         (
-            build_tar(metadata_member(), member("pki/ca.key", b"k" * 4000), member(archive.TRAILER_MEMBER))[:3000],
+            build_tar(metadata_member(), member("pki/ca.key", b"k" * 4000), member(TRAILER_MEMBER))[:3000],
             "is damaged",
         ),
         (
-            build_tar(metadata_member(archive.FORMAT_VERSION + 1), member(archive.TRAILER_MEMBER)),
+            build_tar(metadata_member(archive.FORMAT_VERSION + 1), member(TRAILER_MEMBER)),
             "was made by Argosy 99.0",
         ),
-        (build_tar(member(archive.METADATA_FILE, b"{}"), member(archive.TRAILER_MEMBER)), "is damaged"),
+        (build_tar(member(archive.METADATA_FILE, b"{}"), member(TRAILER_MEMBER)), "is damaged"),
     ],
 )
 def test_incomplete_or_invalid_backup_is_rejected(tmp_path: Path, data: bytes, said: str) -> None:
@@ -128,14 +130,12 @@ def test_incomplete_or_invalid_backup_is_rejected(tmp_path: Path, data: bytes, s
 def test_nothing_is_written_outside_of_the_folder(
     tmp_path: Path, members: list[tuple[tarfile.TarInfo, bytes]]
 ) -> None:
-    (tmp_path / "b").write_bytes(build_tar(metadata_member(), *members, member(archive.TRAILER_MEMBER)))
+    (tmp_path / "b").write_bytes(build_tar(metadata_member(), *members, member(TRAILER_MEMBER)))
     (tmp_path / "secret").write_text("s")
     (tmp_path / "state").mkdir()
     backup = BackupReader(str(tmp_path / "b"))
     with pytest.raises(BackupError, match="points outside the cluster's directory"):
-        backup.extract(
-            str(tmp_path / "state"), lambda name: name not in (archive.METADATA_FILE, archive.TRAILER_MEMBER)
-        )
+        backup.extract(str(tmp_path / "state"), lambda name: name not in (archive.METADATA_FILE, TRAILER_MEMBER))
     assert not (tmp_path / "out").exists()
 
 

@@ -17,7 +17,10 @@ import msgspec
 import pytest
 
 from argosy.deploy.lifecycle.backup import archive, cluster_files, tar_members
-from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
+from argosy.deploy.lifecycle.backup.archive import BackupMetadata, BackupReader
+from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER
+from argosy.deploy.lifecycle.backup.errors import BackupError
+from argosy.deploy.lifecycle.backup.writer import BackupWriter
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
@@ -88,10 +91,10 @@ def test_holes_links_and_attributes_are_kept(tmp_path: Path) -> None:
 
 def test_only_an_attribute_of_another_file_system_may_be_dropped(tmp_path: Path) -> None:
     with open(tmp_path / "backup", "wb") as file:
-        archive.BackupWriter(file).add_bytes(archive.METADATA_FILE, msgspec.json.encode(ABOUT))
+        BackupWriter(file).add_bytes(archive.METADATA_FILE, msgspec.json.encode(ABOUT))
         for name in ("btrfs.compression", "security.capability"):
             file.write(tar_members.encode_header(tar_members.build_tar_info(name, tmp_path.stat(), {name: b"zstd"})))
-        file.write(tar_members.encode_header(tarfile.TarInfo(archive.TRAILER_MEMBER)) + bytes(1024))
+        file.write(tar_members.encode_header(tarfile.TarInfo(TRAILER_MEMBER)) + bytes(1024))
     with closing(BackupReader(str(tmp_path / "backup"))) as backup:
         backup.extract(str(tmp_path), lambda name: name == "btrfs.compression")
         with pytest.raises(OSError, match=r"cannot set the extended attribute security\.capability"):

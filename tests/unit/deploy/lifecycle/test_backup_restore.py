@@ -14,7 +14,8 @@ import pytest
 
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import archive, restore, unsaved_volumes
-from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata
+from argosy.deploy.lifecycle.backup.archive import BackupMetadata
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.cleanup import CleanupError
 from argosy.deploy.network.machine_network import HostAddressError
 from argosy.deploy.spec import cluster, restore_marker

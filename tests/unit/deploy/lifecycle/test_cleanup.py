@@ -22,6 +22,7 @@ from argosy.deploy.spec import cluster, ownership
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.entries import Area
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.log_directory import delete_stale_logs
 from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.files import mounts
 from argosy.host import RealRng
@@ -66,7 +67,7 @@ def create(layout: Layout) -> None:
     """Write a cluster's files in the order of `argosy up`."""
     make_room(layout)
     create_state_dir(layout)
-    cleanup.delete_stale_logs(layout)
+    delete_stale_logs(layout)
     cluster.save_config(ClusterConfig(layout.name, api_only=True, address="127.0.0.1"), layout)
     put(layout.state_dir, "pki/ca.key", "stores/etcd-1/wal")
     put(layout.log_dir, "supervisor.log")
@@ -261,7 +262,7 @@ def test_only_a_removed_clusters_own_logs_are_deleted(site: Layout, mount: Mount
     put(site.log_dir, "node-1/agent.log.1", "notes.txt")
     mount(f"{site.log_dir}/share", "mine.log")
     down(site)
-    cleanup.delete_stale_logs(site)
+    delete_stale_logs(site)
     assert sorted(read_all(site.log_dir)) == ["notes.txt", "share/mine.log"]
 
 

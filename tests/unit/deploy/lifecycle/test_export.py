@@ -14,6 +14,7 @@ from argosy.deploy.lifecycle import cleanup, export
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.log_directory import delete_stale_logs
 
 POD = {"metadata": {"name": "web", "namespace": "shop", "creationTimestamp": "2026-01-01T00:00:00Z"}, "spec": {}}
 
@@ -84,11 +85,11 @@ def test_objects_are_shown_as_kubectl_does(tmp_path: Path) -> None:
 
 
 def test_logs_stay_until_another_cluster_has_the_name(broken: Layout) -> None:
-    cleanup.delete_stale_logs(broken)
+    delete_stale_logs(broken)
     assert Path(broken.log_file("etcd-1")).exists()
     cleanup.remove_cluster(broken)
     assert Path(broken.log_file("etcd-1")).exists()
-    cleanup.delete_stale_logs(broken)
+    delete_stale_logs(broken)
     assert not Path(broken.log_dir).exists()
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.linux import children
@@ -40,7 +41,7 @@ def zygote_of(noted: Path) -> int:
 
 
 def have_ended(*pids: int) -> bool:
-    return wait_until(lambda: not any(map(children.read_start_ticks, pids)), 30.0)
+    return wait_until(lambda: not any(map(read_start_ticks, pids)), 30.0)
 
 
 def test_preloaded_supervisor_exits_when_not_needed(noted: Path) -> None:

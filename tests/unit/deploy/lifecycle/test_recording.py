@@ -16,7 +16,7 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.recorder import Recorder
 from argosy.host import RealClock
 from argosy.recording import recording_dir
-from argosy.recording.file import RecordingError, encode_line
+from argosy.recording.file_format import RecordingError, encode_line
 from argosy.recording.part import PartWriter
 
 

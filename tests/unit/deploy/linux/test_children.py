@@ -4,8 +4,8 @@ import json
 import os
 import subprocess
 
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.lifecycle import cleanup, cluster_nodes
-from argosy.deploy.linux import children
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import adoption
 
@@ -18,7 +18,7 @@ def record_child(layout: Layout, pid: int, ticks: int) -> None:
 def test_removal_does_not_wait_for_a_child_that_exited_at_once(layout: Layout) -> None:
     with subprocess.Popen(["true"]) as child:
         os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
-        record_child(layout, child.pid, children.read_start_ticks(child.pid))
+        record_child(layout, child.pid, read_start_ticks(child.pid))
     cleanup.remove_cluster(layout)
     assert not cleanup.has_any_remains(layout)
 
@@ -30,7 +30,7 @@ def test_a_process_that_reuses_its_pid_is_not_adopted(layout: Layout) -> None:
 
 def test_a_process_that_reuses_its_pid_is_not_taken_for_a_node(layout: Layout) -> None:
     """Commands write into the root directory of the processes that `running_pids` returns."""
-    ticks = children.read_start_ticks(os.getpid())
+    ticks = read_start_ticks(os.getpid())
     record_child(layout, os.getpid(), ticks)
     assert cluster_nodes.running_pids(layout) == {"dns-1": os.getpid()}
     record_child(layout, os.getpid(), ticks - 1)

@@ -9,6 +9,7 @@ import pytest
 
 from argosy.deploy.machine import preflight
 from argosy.deploy.machine.checks import disk
+from argosy.deploy.machine.checks.disk import file_system_type
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 
 
@@ -32,8 +33,8 @@ def test_state_directory_on_overlayfs_is_rejected(tmp_path: Path, monkeypatch: p
         "21 1 0:30 / / rw - overlay overlay rw\n22 21 0:31 / /var/lib/argo rw - ext4 /dev/a rw\n"
         "23 21 0:32 / /var/lib rw shared:1 - xfs /dev/b rw\n"
     )
-    assert preflight.file_system_type("/var/lib/argosy", str(mounts)) == "xfs"
-    assert preflight.file_system_type("/etc", str(mounts)) == "overlay"
+    assert file_system_type("/var/lib/argosy", str(mounts)) == "xfs"
+    assert file_system_type("/etc", str(mounts)) == "overlay"
     monkeypatch.setattr(preflight, "file_system_type", lambda _folder: "overlay")
     node = NodeConfig("node-1", 1, 1, 1 << 30)
     with pytest.raises(preflight.PreflightError, match="mount -t tmpfs"):

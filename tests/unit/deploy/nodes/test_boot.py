@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.machine import preflight
-from argosy.deploy.machine.preflight import file_system_type
+from argosy.deploy.machine.checks.disk import file_system_type
 from argosy.deploy.nodes import mount_leftovers, node
 from argosy.deploy.nodes.boot import MountPointRecorder, list_private_var_dirs, remove_stale_files, resolve_in_root
 from argosy.deploy.spec.cluster import ClusterConfig, Mount, NodeConfig

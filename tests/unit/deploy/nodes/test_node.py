@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.lifecycle import image_loading, launch
 from argosy.deploy.linux import cgroups, children, netns
@@ -193,5 +194,5 @@ def test_sigterm_ends_a_node_in_order(layout: Layout, lan: Lan) -> None:
     running = children.adopt_process(pid)
     assert running is not None
     running.send_signal(signal.SIGTERM)
-    assert wait_until(lambda: children.read_start_ticks(pid) == 0, 10.0)
+    assert wait_until(lambda: read_start_ticks(pid) == 0, 10.0)
     assert wait_until(lambda: not cgroups.list_pids(layout.node_cgroup("node-1")), 5.0)

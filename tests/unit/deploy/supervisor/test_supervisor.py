@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import argosy
+from argosy.base.processes import read_start_ticks
 from argosy.base.well_known import IMPORT_ROOT
 from argosy.deploy.lifecycle import cleanup, control_socket, launch
 from argosy.deploy.linux import children, netns
@@ -95,7 +96,7 @@ def responding_pid(port: int) -> int:
 def kill(pid: int) -> None:
     """Send SIGKILL and wait until the process is dead, because until then the kernel may still complete its calls."""
     os.kill(pid, signal.SIGKILL)
-    eventually(lambda: children.read_start_ticks(pid) == 0)
+    eventually(lambda: read_start_ticks(pid) == 0)
 
 
 def eventually(check: Callable[[], bool]) -> None:
@@ -176,7 +177,7 @@ def test_unrecorded_child_of_a_dead_supervisor_is_killed_and_replaced(layout: La
     launch.start_supervisor(layout)
     for name in ("etcd-1", "apiserver-1"):
         eventually(lambda name=name: pid_of(layout, name) not in (0, before[name]))
-        assert children.read_start_ticks(before[name]) == 0
+        assert read_start_ticks(before[name]) == 0
     assert responding_pid(config.port) == pid_of(layout, "apiserver-1")
     eventually(lambda: pid_of(layout, "scheduler-1") == before["scheduler-1"])
 
@@ -243,7 +244,7 @@ def test_sigterm_stops_all_and_keeps_the_state(layout: Layout, config: ClusterCo
     start_all(layout)
     pid = pid_of(layout, "supervisor")
     os.kill(pid, signal.SIGTERM)
-    eventually(lambda: children.read_start_ticks(pid) == 0)
+    eventually(lambda: read_start_ticks(pid) == 0)
     assert cleanup.find_cluster_pids(layout) == []
     assert not [name for name in netns.list_namespaces() if name.startswith(layout.netns_prefix)]
     assert cluster.load_config(layout) == config

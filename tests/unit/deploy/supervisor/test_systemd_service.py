@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.processes import read_start_ticks
 from argosy.deploy.lifecycle import systemd
-from argosy.deploy.linux import children
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
@@ -105,7 +105,7 @@ def test_stopping_the_unit_stops_a_cluster_it_took_over_unless_it_was_removed(un
         unit.file.unlink()
     unit.main.terminate()
     assert unit.main.wait(60) == 0
-    assert bool(children.read_start_ticks(supervisor)) == is_removed
+    assert bool(read_start_ticks(supervisor)) == is_removed
     assert not (unit.directory / "started-again").exists()
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.processes import read_start_ticks
 from argosy.base.well_known import IMPORT_ROOT
 from argosy.deploy.lifecycle.head_start import ARGV_PADDING_BYTES
 from argosy.deploy.linux import children, netns
@@ -70,7 +71,7 @@ def line(*flags: str, module: str = "says") -> list[str]:
 
 
 def wait_for_exit(running: RunningProcess) -> str:
-    assert wait_until(lambda: children.read_start_ticks(running.pid) == 0, 10.0)
+    assert wait_until(lambda: read_start_ticks(running.pid) == 0, 10.0)
     return running.reap()
 
 
@@ -112,7 +113,7 @@ def test_forked_process_enters_its_network_namespace(zygote: Zygote, layout: Lay
 def test_forked_process_outlives_the_zygote(zygote: Zygote, tmp_path: Path) -> None:
     running = zygote.spawn(line("0", "wait"), namespace="", log=str(tmp_path / "log"), sockets={})
     zygote.close()
-    assert children.read_start_ticks(running.pid) == running.start_ticks != 0
+    assert read_start_ticks(running.pid) == running.start_ticks != 0
     running.send_signal(signal.SIGKILL)
     assert wait_for_exit(running) == "signal SIGKILL"
 

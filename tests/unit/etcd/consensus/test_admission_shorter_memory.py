@@ -16,7 +16,7 @@ from argosy.etcd.config import Config
 from argosy.etcd.consensus import admission
 from argosy.etcd.consensus.admission import DataDirMismatchError, PeerAdmission
 from argosy.etcd.storage import marks
-from argosy.etcd.storage.wal import WalCorrupt
+from argosy.etcd.storage.wal_format import WalCorrupt
 from argosy.pb import etcd_pb2 as pb
 from argosy.simulation.core.disk import SimDisk
 from argosy.wire.rpc import RpcError

@@ -11,7 +11,7 @@ import pytest
 from argosy.etcd.__main__ import run_member
 from argosy.etcd.config import Config
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
-from argosy.etcd.storage.wal import WalCorrupt
+from argosy.etcd.storage.wal_format import WalCorrupt
 from argosy.host import real_host
 from argosy.simulation.core.disk import SimDisk
 from tests.scene import scene, virtual_time

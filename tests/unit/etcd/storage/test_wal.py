@@ -5,7 +5,8 @@ from collections.abc import Callable
 
 import pytest
 
-from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed, WalOwnerMismatch
+from argosy.etcd.storage.wal import Wal, WalFailed
+from argosy.etcd.storage.wal_format import WalCorrupt, WalOwnerMismatch
 from argosy.etcd.storage.writers import ThreadWriter
 from argosy.host import File, SeededRng
 from argosy.simulation.core.disk import SimDisk

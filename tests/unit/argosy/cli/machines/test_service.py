@@ -7,7 +7,6 @@ import json
 import pytest
 
 from argosy.cli.app import build_app
-from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.host_access import service_urls
 from argosy.deploy.lifecycle.host_access.service_urls import ServiceUrl
 from argosy.deploy.machine import preflight
@@ -31,7 +30,8 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str, bool]]:
         return URLS
 
     monkeypatch.setattr(
-        launch, "require_config", lambda layout: ClusterConfig(layout.name, api_only=layout.name == "small")
+        "argosy.deploy.spec.cluster.require_config",
+        lambda layout: ClusterConfig(layout.name, api_only=layout.name == "small"),
     )
     monkeypatch.setattr(preflight, "check_root", lambda: None)
     monkeypatch.setattr(namespaces, "enter", lambda _layout: None)

@@ -18,6 +18,7 @@ from argosy.base import optional_dependencies
 from argosy.cli.app import build_app
 from argosy.objects.times import rfc3339
 from argosy.recording import file
+from argosy.recording.file_format import RecordingError, RecordingLine
 from tests.unit.control_plane.apiserver import crd_cases
 
 START = 1_800_000_000.0
@@ -30,7 +31,7 @@ def build_object(kind: str, name: str, **rest: object) -> dict[str, object]:
     return {"apiVersion": "v1", "kind": kind, "metadata": {**metadata, "resourceVersion": "1"}, **rest}
 
 
-def change(after_s: float, key: str, op: str, user: str, **rest: object) -> file.RecordingLine:
+def change(after_s: float, key: str, op: str, user: str, **rest: object) -> RecordingLine:
     return {"type": "change", "t": START + after_s, "key": key, "rev": int(after_s), "op": op, "user": user, **rest}
 
 
@@ -39,7 +40,7 @@ def status(state: dict[str, object], restarts: int = 0, **rest: object) -> dict[
     return {"status": {"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}], "containerStatuses": [container]}}
 
 
-def log(after_s: float, text: str, restart: int) -> file.RecordingLine:
+def log(after_s: float, text: str, restart: int) -> RecordingLine:
     whose = {"pod": "default/web", "uid": "web", "container": "c", "restart": restart}
     return {"type": "log", "t": START + after_s, **whose, "text": text}
 
@@ -200,4 +201,4 @@ def test_a_damaged_field_is_shown_or_reported_without_a_traceback(path: Path, da
     words = ["recording", "show", str(damaged), *verb.split()]
     words = ["dashboard", str(damaged), "--html", f"{damaged}.html"] if verb == "dashboard" else words
     failure = CliRunner().invoke(build_app(words[:1]), words).exception
-    assert failure is None or isinstance(failure, file.RecordingError | ValueError | SystemExit)
+    assert failure is None or isinstance(failure, RecordingError | ValueError | SystemExit)

@@ -12,8 +12,8 @@ from aiohttp import web
 
 from argosy import ApiError, Client
 from argosy.base import well_known
-from argosy.client import SERVICE
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import SERVICE
 from argosy.sdk.server_warnings import ApiWarning
 from argosy.streaming import remotecommand
 from argosy.wire.grpc_network import GrpcNetwork

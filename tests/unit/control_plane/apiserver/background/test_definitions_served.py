@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import json
 
-from argosy.client import Client, PatchType
+from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.types.protobuf import encode
 from argosy.discovery import discover
+from argosy.sdk.resource import PatchType
 from argosy.wire.rpc import Tls
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected

@@ -14,9 +14,9 @@ import pytest
 
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.recording import control_socket, follower, recording_dir
-from argosy.recording.file import RecordingLine
+from argosy.recording.credentials import REDACTED
+from argosy.recording.file_format import RecordingLine
 from argosy.recording.history import History
-from argosy.recording.redaction import REDACTED
 from argosy.wire.rpc import Tls
 from tests.unit.control_plane.apiserver import crd_cases
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, client_with_rules, config_map

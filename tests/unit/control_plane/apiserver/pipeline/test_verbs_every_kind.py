@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.client import PatchType
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.merge_patch import without_nulls
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
 
 LABEL = "e2e"

@@ -4,7 +4,6 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
 from argosy.control_plane.autoscaler.registration.unserved import UnservedKindReporter
@@ -12,6 +11,7 @@ from argosy.controller import Context, ResourceName, run_controllers
 from argosy.objects import conditions
 from argosy.objects.errors import not_found
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from tests.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import scaled_object
 from tests.unit.control_plane.autoscaler.vertical.test_recommender import autoscaler

@@ -6,11 +6,12 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from argosy.chaos_mesh import api
-from argosy.client import Client, Resource
+from argosy.client import Client
 from argosy.control_plane.controllers.chaos_mesh.status_check import StatusCheckController
 from argosy.control_plane.controllers.manager import ControllerManager
 from argosy.deploy.lifecycle import chaos_mesh
 from argosy.objects import meta
+from argosy.sdk.resource import Resource
 from argosy.wire.http import Request, Response
 from tests.unit.control_plane.controllers.pod_fault.test_controller import World, with_world
 from tests.unit.prepared_store import PreparedStores

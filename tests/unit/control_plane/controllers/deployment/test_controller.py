@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from argosy.client import EventType
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment import replica_sets
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.results import EventType
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, deployment, run, template
 

@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Resource
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import deployment

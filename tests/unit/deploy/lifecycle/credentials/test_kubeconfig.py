@@ -13,7 +13,9 @@ import yaml
 
 from argosy import yaml_io
 from argosy.base import well_known
+from argosy.base.well_known import context_name
 from argosy.deploy.lifecycle.credentials import kubeconfig
+from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 from argosy.wire import pki
@@ -21,8 +23,8 @@ from tests.unit.deploy.lifecycle.kubeconfig_content import OWN, build_kubeconfig
 
 
 def test_names() -> None:
-    assert kubeconfig.context_name("argosy") == "argosy"
-    assert kubeconfig.context_name("ci") == "argosy-ci"
+    assert context_name("argosy") == "argosy"
+    assert context_name("ci") == "argosy-ci"
     assert well_known.kubeconfig_write_path({"KUBECONFIG": "/a/b", "HOME": "/h"}) == "/a/b"
     assert well_known.kubeconfig_write_path({"KUBECONFIG": "", "HOME": "/h"}) == "/h/.kube/config"
 
@@ -164,7 +166,7 @@ def test_entry_contains_the_admin_credentials(tmp_path: Path, monkeypatch: pytes
     authority.key_pair.write(str(tmp_path / "ca"))
     authority.issue("kubernetes-admin", organizations=["system:masters"]).write(str(tmp_path / "admin"))
     monkeypatch.setattr(Layout, "pki_dir", property(lambda _self: str(tmp_path)))
-    made = kubeconfig.build_admin_kubeconfig("ci", "https://127.0.0.1:6443", Layout("ci"))
+    made = build_admin_kubeconfig("ci", "https://127.0.0.1:6443", Layout("ci"))
     assert made["current-context"] == "argosy-ci"
     assert made["clusters"][0]["cluster"]["server"] == "https://127.0.0.1:6443"
     assert set(made["users"][0]["user"]) == {"client-certificate-data", "client-key-data"}

@@ -9,7 +9,7 @@ import pytest
 
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import create
-from argosy.deploy.lifecycle.backup.archive import BackupError
+from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.store import divergence, kept_copy, member_calls, store_members
 from argosy.deploy.lifecycle.store.divergence import MemberCopy

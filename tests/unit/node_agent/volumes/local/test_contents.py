@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Client, Resource
+from argosy.client import Client
 from argosy.control_plane.apiserver.state.request import User
 from argosy.informer import Informer
 from argosy.node_agent.volumes.local import tree_copy
@@ -19,6 +19,7 @@ from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolu
 from argosy.objects import meta, snapshots, storage
 from argosy.objects.errors import ApiError, unavailable
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Resource
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.snapshot.objects import (

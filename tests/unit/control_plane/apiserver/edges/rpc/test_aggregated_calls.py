@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.client import EventType
 from argosy.control_plane.apiserver.edges.rpc import aggregated_calls
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.results import EventType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import GROUP, PATH, VERSION, flavour
 

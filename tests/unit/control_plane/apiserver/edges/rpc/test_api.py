@@ -6,11 +6,11 @@ import asyncio
 
 import orjson
 
-from argosy.client import EventType
 from argosy.control_plane.apiserver.edges.rpc import api as grpc_api
 from argosy.control_plane.apiserver.state.storage import store as storage
 from argosy.informer import InformerFactory
 from argosy.sdk import resource as sdk_resource
+from argosy.sdk.results import EventType
 from argosy.wire import memory as rpc_memory
 from argosy.wire.http2 import connection
 from tests.scene import scene

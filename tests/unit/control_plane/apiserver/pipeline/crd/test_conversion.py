@@ -8,8 +8,8 @@ import json
 
 import pytest
 
-from argosy.client import EventType
 from argosy.control_plane.apiserver.pipeline.crd import conversion
+from argosy.sdk.results import EventType
 from argosy.wire.http import MemoryHttpClient, Response
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected

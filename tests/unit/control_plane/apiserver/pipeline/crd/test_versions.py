@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy.client import EventType, PatchType
+from argosy.sdk.resource import PatchType
+from argosy.sdk.results import EventType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (

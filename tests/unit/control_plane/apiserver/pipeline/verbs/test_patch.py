@@ -7,8 +7,8 @@ import json
 
 import pytest
 
-from argosy.client import PatchType
 from argosy.objects.errors import ApiError
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     APPLY_PATCH_HEADERS,

@@ -5,8 +5,9 @@ import importlib.metadata
 
 import pytest
 
-from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, catalog, merge_markers, models
-from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, ref_name
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, merge_markers, models
+from argosy.control_plane.apiserver.types.schema.catalog import ref_name
+from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION, META_V1_PREFIX, QUANTITY_DEFINITION
 from tests.unit.control_plane.apiserver.types.schema.all_versions import definitions_of_all_versions
 
 CATALOG = DefinitionCatalog.load()
@@ -38,7 +39,7 @@ def test_types_that_an_annotation_cannot_express_come_from_the_tables() -> None:
     assert schema_of(CORE + "PodSpec", "activeDeadlineSeconds") == {"type": "integer", "format": "int64"}
     assert schema_of(CORE + "Secret", "data")["additionalProperties"] == {"type": "string", "format": "byte"}
     limits = schema_of(CORE + "ResourceRequirements", "limits")
-    assert ref_name(limits["additionalProperties"]["$ref"]) == catalog.QUANTITY_DEFINITION
+    assert ref_name(limits["additionalProperties"]["$ref"]) == QUANTITY_DEFINITION
     assert CATALOG.definitions[CORE + "PodList"][GVK_EXTENSION] == [{"group": "", "version": "v1", "kind": "PodList"}]
 
 
@@ -84,7 +85,7 @@ def test_every_type_and_field_has_a_description_without_markup() -> None:
 
 
 def test_descriptions_keep_paragraphs_but_not_the_word_wrap() -> None:
-    fields = DESCRIBED[catalog.META_V1_PREFIX + "ObjectMeta"]["properties"]
+    fields = DESCRIBED[META_V1_PREFIX + "ObjectMeta"]["properties"]
     assert len(fields["labels"]["description"]) > 160 and "\n" not in fields["labels"]["description"]
     assert [len(text.splitlines()) for text in fields["uid"]["description"].split("\n\n")] == [1, 1]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.client import PatchType
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     RBAC,

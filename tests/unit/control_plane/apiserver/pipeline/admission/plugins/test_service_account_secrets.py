@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from argosy.client import PatchType
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 

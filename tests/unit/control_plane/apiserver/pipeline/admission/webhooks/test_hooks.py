@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.client import PatchType
 from argosy.objects.errors import ApiError
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map
 from tests.unit.control_plane.apiserver.crd_cases import make_crd
