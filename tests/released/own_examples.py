@@ -1,4 +1,4 @@
-"""The top-level conftest.py of an earlier release's tests while they run on today's code.
+"""The top-level conftest.py of the tests while they run an earlier release's pages on today's code.
 
 It gives the pages that release's examples, because `argosy examples` copies today's.
 """
