@@ -8,6 +8,7 @@ from typing import Annotated
 
 import typer
 
+from argosy.base.optional_dependencies import require_linux
 from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 from argosy.cli.progress import Progress
 
@@ -50,7 +51,6 @@ def backup(
     The backup holds the cluster's objects, volumes, configuration and loaded images. It also holds its private keys
     and Secrets, so keep it safe. Objects in an external etcd are left out.
     """
-    from argosy.base.optional_dependencies import require_linux
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.backup import create
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished

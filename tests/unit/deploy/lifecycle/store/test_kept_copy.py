@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import create
 from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.crash_safety import unfinished
@@ -81,7 +80,7 @@ def diverged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> DivergedCluster
     for module, name, value in (
         (layout_module, "STATE_ROOT", str(tmp_path)),
         (unfinished, "create_state_dir", lambda _layout: None),
-        (launch, "require_config", lambda _layout: found.config),
+        (kept_copy, "require_config", lambda _layout: found.config),
         (create, "create_backup", found.back_up),
         (member_calls, "require_member", lambda *_: ""),
         (divergence, "find_diverged_copies", lambda *_: dict(found.copies) if found.has_alarm else {}),

@@ -40,7 +40,7 @@ class FakeClusterState:
 def written(monkeypatch: pytest.MonkeyPatch) -> FakeClusterState:
     found = FakeClusterState(1)
     for module, name, value in (
-        (launch, "require_config", lambda _layout: found.config),
+        (store_members, "require_config", lambda _layout: found.config),
         (launch, "write_cluster_files", found.write),
         (launch, "apply_config", found.write),
         (control_socket, "call", lambda *_: {}),
