@@ -97,6 +97,18 @@ VXLAN_DEVICE: Final = "argosy.vxlan"
 """The VXLAN device that reaches pods on other subnets. It carries a copy of the machine's addresses."""
 NODE_STATUS_FILE: Final = "/run/argosy/init.json"
 """The file inside a node where its PID 1 reports the processes that it supervises."""
+
+# These labels and annotations are Kubernetes' own.
+HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
+ZONE_LABEL: Final = "topology.kubernetes.io/zone"
+INSTANCE_TYPE_LABEL: Final = "node.kubernetes.io/instance-type"
+OS_LABEL: Final = "kubernetes.io/os"
+HEADLESS_LABEL: Final = "service.kubernetes.io/headless"
+LAST_APPLIED_ANNOTATION: Final = "kubectl.kubernetes.io/last-applied-configuration"
+DEFAULT_CONTAINER_ANNOTATION: Final = "kubectl.kubernetes.io/default-container"
+LIMIT_RANGER_ANNOTATION: Final = "kubernetes.io/limit-ranger"
+REVISION_ANNOTATION: Final = "deployment.kubernetes.io/revision"
+
 HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
 REAL_NODES_SELECTOR: Final = HOLLOW_LABEL.replace("=", "!=")
 """The selector for nodes that need routes. Pods on hollow nodes are unreachable anyway."""

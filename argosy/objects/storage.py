@@ -11,6 +11,7 @@ import posixpath
 from collections.abc import Iterable
 from typing import Final
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 
@@ -281,7 +282,6 @@ def is_owned_by(pvc: JsonObject, pod: JsonObject) -> bool:
 SELECTED_NODE_FIELD: Final = "argosy.io/selected-node"
 PV_NODE_FIELD: Final = "argosy.io/node"
 """Field selectors, for PVCs and PVs respectively, that let a node's provisioner watch only its own objects."""
-HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
 
 
 def selected_node(pvc: JsonObject) -> str:

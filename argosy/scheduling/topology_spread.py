@@ -7,13 +7,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from argosy.base.well_known import HOSTNAME_LABEL, ZONE_LABEL
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 from argosy.scheduling.pod_affinity import PodGroup, merge_label_keys
 
-HOSTNAME_LABEL = "kubernetes.io/hostname"
-ZONE_LABEL = "topology.kubernetes.io/zone"
 DO_NOT_SCHEDULE = "DoNotSchedule"
 
 

@@ -10,14 +10,13 @@ from typing import TYPE_CHECKING, Final
 
 import orjson
 
+from argosy.base.well_known import LAST_APPLIED_ANNOTATION
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.client import Client
 
-LAST_APPLIED_ANNOTATION: Final = "kubectl.kubernetes.io/last-applied-configuration"
-"""The annotation from which the next apply learns which fields were removed."""
 FIELD_MANAGER: Final = "kubectl-client-side-apply"
 DEFAULT_NAMESPACE: Final = "default"
 

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from argosy.base.well_known import DEFAULT_CONTAINER_ANNOTATION
 from argosy.objects import meta
 
 if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.sdk.pods import ExecResult
 
-DEFAULT_CONTAINER_ANNOTATION: Final = "kubectl.kubernetes.io/default-container"
 _FLAGS: Final = {"-n": "namespace", "--namespace": "namespace", "-c": "container", "--container": "container"}
 _PODS: Final = ("", "po", "pod", "pods")
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from argosy.base.well_known import OS_LABEL
 from argosy.node_agent.pod_spec import sysctls
 from argosy.node_agent.pod_spec.resources import find_insufficient_resource
 from argosy.node_agent.pod_spec.security import has_strict_groups
@@ -16,7 +17,6 @@ from argosy.scheduling import node_affinity, ports, taints
 
 BUILT_IN_RESOURCES = ("cpu", "memory", "pods", "ephemeral-storage")
 NO_APPARMOR_REJECTION = ("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
-OS_LABEL = "kubernetes.io/os"
 
 
 def add_extended_resources(allocatable: Mapping[str, str], node: JsonObject | None) -> dict[str, str]:

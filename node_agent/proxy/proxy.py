@@ -18,6 +18,7 @@ from typing import Final
 
 from argosy import logs
 from argosy.base.ip_families import IpFamily, first_in_family
+from argosy.base.well_known import HEADLESS_LABEL, ZONE_LABEL
 from argosy.client import Client
 from argosy.daemon.flags import option
 from argosy.host import Host
@@ -151,7 +152,7 @@ class ServiceProxy:
         self._slices = Informer(
             client.endpointslices,
             host,
-            labels=f"{SERVICE_NAME_LABEL},!{service_ports.HEADLESS_LABEL}",
+            labels=f"{SERVICE_NAME_LABEL},!{HEADLESS_LABEL}",
             indexes={SERVICE_INDEX: lambda obj: (service_key(obj),)},
             transform=slim,
         )
@@ -231,7 +232,7 @@ class ServiceProxy:
             self._wake.set()
 
     def _on_node(self, node: JsonObject) -> None:
-        zone = meta.labels(node).get(service_ports.ZONE_LABEL, "")
+        zone = meta.labels(node).get(ZONE_LABEL, "")
         spec = meta.spec(node)
         cidrs = tuple(
             str(cidr) for cidr in spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else ())

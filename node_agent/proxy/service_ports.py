@@ -12,14 +12,13 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.base.ip_families import IpFamily, canonical_host, join_host_port
+from argosy.base.well_known import HEADLESS_LABEL
 from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 PROXY_NAME_LABEL: Final = "service.kubernetes.io/service-proxy-name"
-HEADLESS_LABEL: Final = "service.kubernetes.io/headless"
-ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 PROTOCOLS: Final = ("TCP", "UDP", "SCTP")
 AFFINITY_DEFAULT_S: Final = 10_800
 MATCH_NOTHING_CIDR: Final = {"IPv4": "0.0.0.0/32", "IPv6": "::/128"}

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.volumes import local_disk, mount_options, nfs
 from argosy.node_agent.volumes.csi import pvc_resize
@@ -123,7 +124,7 @@ def _check_use(context: VolumeContext, volume: JsonObject) -> None:
     """Raise VolumeError if the volume's node affinity or volume mode does not suit this node and pod."""
     name, mode = meta.name(volume), storage.volume_mode(volume)
     labels = context.objects.node_labels()
-    node = matching.NodeTopology(labels.get(storage.HOSTNAME_LABEL, ""), labels)
+    node = matching.NodeTopology(labels.get(HOSTNAME_LABEL, ""), labels)
     if not matching.matches_node_affinity(volume, node):
         raise context.error(f'MountVolume.NodeAffinity check failed for volume "{name}": no matching node')
     field = "volumeMounts" if mode == "Block" else "volumeDevices"

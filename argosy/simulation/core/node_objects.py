@@ -5,7 +5,8 @@ from __future__ import annotations
 import ipaddress
 from typing import Final
 
-from argosy.control_plane.controllers.node.health import REGION_LABEL, ZONE_LABEL
+from argosy.base.well_known import ZONE_LABEL
+from argosy.control_plane.controllers.node.health import REGION_LABEL
 from argosy.control_plane.controllers.node.lifecycle import LEASE_NAMESPACE
 from argosy.objects import conditions, quantity
 from argosy.objects.times import rfc3339, rfc3339_micro

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.controllers.node.health import ZONE_LABEL
+from argosy.base.well_known import ZONE_LABEL
 from argosy.controller import Context, Controller
 from argosy.events import reference
 from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STORAGE_CLASSES

@@ -8,15 +8,14 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Any
 
+from argosy.base.well_known import DEFAULT_CONTAINER_ANNOTATION
 from argosy.objects.types import JsonObject
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.objects import Key, dig, pod_template
 from argosy.simulation.result import Note
 from argosy.simulation.scenario import ScenarioError
-
-DEFAULT_CONTAINER_ANNOTATION: Final = "kubectl.kubernetes.io/default-container"
 
 
 def put_application_first(key: Key, catalog: Catalog, chosen: str, assumptions: list[Note]) -> JsonObject:

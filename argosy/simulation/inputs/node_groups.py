@@ -7,19 +7,14 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from argosy.base.verdict import Doubt
+from argosy.base.well_known import ZONE_LABEL
 from argosy.config_file.documents import FieldPath
 from argosy.objects import quantity
 from argosy.scheduling.taints import first_untolerated
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.cluster.karpenter import add_node_pools
 from argosy.simulation.inputs.cluster.nodes import group_nodes
-from argosy.simulation.inputs.cluster.placement import (
-    ZONE_LABEL,
-    GroupFields,
-    Placement,
-    choose_group_name,
-    list_placements,
-)
+from argosy.simulation.inputs.cluster.placement import GroupFields, Placement, choose_group_name, list_placements
 from argosy.simulation.inputs.cluster.selected_pools import build_selected_pools
 from argosy.simulation.inputs.model_file import MAX_NODES, Model, read_flag
 from argosy.simulation.inputs.objects import NODE_KINDS, ObjectSet

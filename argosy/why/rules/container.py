@@ -6,6 +6,7 @@ import re
 import signal
 from typing import Final
 
+from argosy.base.well_known import LIMIT_RANGER_ANNOTATION
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
@@ -42,7 +43,6 @@ _EXIT_CODES: Final = {
 }
 _SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
 _RUNTIME_PREAMBLE: Final = re.compile(r"^.*(?:OCI runtime \w+ failed|unable to start container process): ")
-LIMIT_RANGER_ANNOTATION: Final = "kubernetes.io/limit-ranger"
 _NO_LOG: Final = "its log is empty"
 _LOST: Final = ("Unknown", "ContainerStatusUnknown")
 """The reasons that come with a made-up exit code."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.client import Client
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import node_data
@@ -26,7 +27,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
 )
 from argosy.host import Clock
 from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUMES, PODS
-from argosy.objects import meta, storage
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
@@ -120,7 +121,7 @@ class DeletionGuard:
         volumes = node_data.list_node_volumes(await self._cluster.list_volumes())
         for name in self.ownership.node_names(group, instance) or (instance.name,):
             # Its volumes outlast a deleted Node.
-            node = nodes.get(name) or {"metadata": {"name": name, "labels": {storage.HOSTNAME_LABEL: name}}}
+            node = nodes.get(name) or {"metadata": {"name": name, "labels": {HOSTNAME_LABEL: name}}}
             if data := node_data.find_kept_data(node, instance, volumes):
                 return f"node {name} holds {data}"
         return ""

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Final
 
 import numpy as np
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.control_plane.scheduler.framework.columns import RowMask
 from argosy.control_plane.scheduler.framework.cycle import explain_rejections, run_filters
 from argosy.control_plane.scheduler.framework.plugins import Profile, default_profile
@@ -20,8 +20,6 @@ from argosy.control_plane.scheduler.framework.snapshot import TEMPLATE_NODE_KEY,
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, taints
-
-HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
 
 
 class ClusterSimulation:

@@ -81,9 +81,10 @@ class CertificateController(Controller):
     async def _approve(self, obj: JsonObject) -> bool:
         """Approve the CSR if it qualifies. Return False to retry later, e.g. if its node is not registered yet."""
         from argosy.control_plane.controllers.access import signing
+        from argosy.objects.certificate_requests import KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER
 
         signer = meta.spec(obj).get("signerName")
-        if signer not in (signing.KUBELET_CLIENT_SIGNER, signing.KUBELET_SERVING_SIGNER):
+        if signer not in (KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER):
             return True
         try:
             request = signing.parse_csr(obj)
@@ -91,12 +92,12 @@ class CertificateController(Controller):
         except signing.InvalidCsrError as error:
             log.info("node CSR needs manual approval", name=meta.name(obj), error=error)
             return True
-        if signer == signing.KUBELET_CLIENT_SIGNER:
+        if signer == KUBELET_CLIENT_SIGNER:
             message = await self._client_message(obj, request)
         else:
             message = await self._serving_message(request)
         if not message:
-            return bool(signer == signing.KUBELET_CLIENT_SIGNER)
+            return bool(signer == KUBELET_CLIENT_SIGNER)
         now = rfc3339(self.host.clock.now())
         condition = {
             **conditions.new_condition("Approved", True, now, AUTO_APPROVED_REASON, message),
@@ -187,9 +188,10 @@ class CertificateController(Controller):
         requests.
         """
         from argosy.control_plane.controllers.access import signing
+        from argosy.objects.certificate_requests import KUBELET_SERVING_SIGNER
 
         approval = conditions.get(obj, "Approved") or {}
-        if signer != signing.KUBELET_SERVING_SIGNER or approval.get("reason") != AUTO_APPROVED_REASON:
+        if signer != KUBELET_SERVING_SIGNER or approval.get("reason") != AUTO_APPROVED_REASON:
             return None
         nodes = (await self.reader(NODES).list()).items
         servers = (await self.reader(ENDPOINTS).list(namespace="default", fields="metadata.name=kubernetes")).items

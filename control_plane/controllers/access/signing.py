@@ -21,13 +21,16 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from argosy.host import Host
 from argosy.objects import certificate_requests, conditions, meta
-from argosy.objects.certificate_requests import NODE_USER_PREFIX, NODES_GROUP
+from argosy.objects.certificate_requests import (
+    KUBELET_CLIENT_SIGNER,
+    KUBELET_SERVING_SIGNER,
+    NODE_USER_PREFIX,
+    NODES_GROUP,
+)
 from argosy.objects.types import JsonObject
 from argosy.wire import pki
 
 API_CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client"
-KUBELET_CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client-kubelet"
-KUBELET_SERVING_SIGNER: Final = "kubernetes.io/kubelet-serving"
 SIGNERS: Final = (API_CLIENT_SIGNER, KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER)
 CLOCK_SKEW_ALLOWANCE: Final = timedelta(minutes=5)
 MIN_RSA_BITS: Final = 2048

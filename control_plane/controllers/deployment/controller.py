@@ -11,6 +11,7 @@ import asyncio
 from collections.abc import Sequence
 
 from argosy.base import component_pods
+from argosy.base.well_known import REVISION_ANNOTATION
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     MIN_RECONCILE_INTERVAL_S,
@@ -260,10 +261,10 @@ class DeploymentController(Controller):
             change["spec"] = {"minReadySeconds": ready_s}
         if change:
             new = await self._patch(meta.key(deployment), REPLICA_SETS, new, change)
-        revision = annotations[replica_sets.REVISION_ANNOTATION]
-        if meta.annotations(deployment).get(replica_sets.REVISION_ANNOTATION) != revision:
+        revision = annotations[REVISION_ANNOTATION]
+        if meta.annotations(deployment).get(REVISION_ANNOTATION) != revision:
             # Use the status subresource, because a regular update of annotations would increment the generation.
-            own = {**meta.annotations(deployment), replica_sets.REVISION_ANNOTATION: revision}
+            own = {**meta.annotations(deployment), REVISION_ANNOTATION: revision}
             numbered = {**deployment, "metadata": {**meta.metadata(deployment), "annotations": own}}
             deployment = await self._update_status(numbered, meta.status(deployment))
         if conditions.get(deployment, "Progressing") is None:

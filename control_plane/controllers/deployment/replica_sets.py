@@ -9,18 +9,17 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from argosy.api_types.quantities import equal_by_value
+from argosy.base.well_known import LAST_APPLIED_ANNOTATION, REVISION_ANNOTATION
 from argosy.control_plane.controllers.common.equality import strip_empty_values
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment.strategy import surge_and_unavailable
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-REVISION_ANNOTATION = "deployment.kubernetes.io/revision"
 HISTORY_ANNOTATION = "deployment.kubernetes.io/revision-history"
 DESIRED_REPLICAS_ANNOTATION = "deployment.kubernetes.io/desired-replicas"
 MAX_REPLICAS_ANNOTATION = "deployment.kubernetes.io/max-replicas"
 TEMPLATE_HASH_LABEL = "pod-template-hash"
-LAST_APPLIED_ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 ROLLBACK_TO_ANNOTATION = "deprecated.deployment.rollback.to"
 UNCOPIED_ANNOTATIONS = (
     LAST_APPLIED_ANNOTATION,

@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
+from argosy.base.well_known import ZONE_LABEL
 from argosy.host import Clock
 from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.scheduling import taints
 
-ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 REGION_LABEL: Final = "topology.kubernetes.io/region"
 WATCHED_CONDITIONS: Final = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 CONDITION_TAINTS: Final[Mapping[tuple[str, str], str]] = {

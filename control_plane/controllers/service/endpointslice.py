@@ -11,6 +11,7 @@ from functools import partial
 
 from argosy import versions
 from argosy.base.component_pods import is_component_pod
+from argosy.base.well_known import HEADLESS_LABEL, ZONE_LABEL
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status, service_pods
 from argosy.control_plane.controllers.common.delayed_pods import DelayedPods
@@ -24,7 +25,6 @@ from argosy.objects.types import JsonObject
 from argosy.work_queue import WorkQueue
 
 MANAGED_BY_VALUE = "endpointslice-controller.k8s.io"
-HEADLESS_LABEL = "service.kubernetes.io/headless"
 SAME_ZONE_DISTRIBUTIONS = ("PreferSameZone", "PreferClose")
 SAME_NODE_DISTRIBUTION = "PreferSameNode"
 SERVICE_INDEX = "service"
@@ -104,7 +104,7 @@ class EndpointSliceController(Controller):
             self.queue.add_after(key, UPSTREAM_DELAY_S if self.config.upstream_timing else 0.0)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
-        if meta.labels(old).get(topology.ZONE_LABEL) != meta.labels(new).get(topology.ZONE_LABEL):
+        if meta.labels(old).get(ZONE_LABEL) != meta.labels(new).get(ZONE_LABEL):
             self._node_changed(new)
 
     def _node_changed(self, node: JsonObject) -> None:
@@ -167,7 +167,7 @@ class EndpointSliceController(Controller):
                 node = self._nodes.get(name)
                 if name and node is None and not publish_unready and not is_component_pod(pod):
                     continue
-                zone = meta.labels(node).get(topology.ZONE_LABEL, "") if node is not None else ""
+                zone = meta.labels(node).get(ZONE_LABEL, "") if node is not None else ""
                 wanted.setdefault(ports, {})[meta.uid(pod)] = build_endpoint(service, pod, address, zone)
         return wanted
 

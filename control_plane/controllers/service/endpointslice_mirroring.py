@@ -18,10 +18,9 @@ from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import slice_plan
 from argosy.control_plane.controllers.service.endpointslice import STALE_CACHE_RETRY_S, index_by_owner, owner_keys
-from argosy.control_plane.controllers.service.trigger_times import TRIGGER_TIME_ANNOTATION
 from argosy.lookup.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL
+from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL, TRIGGER_TIME_ANNOTATION
 from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 

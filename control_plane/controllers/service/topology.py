@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.well_known import ZONE_LABEL
 from argosy.control_plane.controllers.service.slice_plan import DesiredEndpoints, SlicePlan, target_uid
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.types import JsonObject
@@ -21,7 +22,6 @@ from argosy.objects.types import JsonObject
 TOPOLOGY_MODE_ANNOTATION: Final = "service.kubernetes.io/topology-mode"
 DEPRECATED_HINTS_ANNOTATION: Final = "service.kubernetes.io/topology-aware-hints"
 """The deprecated annotation that enables hints. It takes precedence over the topology-mode annotation."""
-ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 CONTROL_PLANE_LABELS: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
 IP_FAMILIES: Final = ("IPv4", "IPv6")
 MIN_ZONES: Final = 2

@@ -7,12 +7,10 @@ The Endpoints and EndpointSlice controllers each have their own tracker. Upstrea
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
 
 from argosy.objects import conditions, meta
+from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
 from argosy.objects.types import JsonObject
-
-TRIGGER_TIME_ANNOTATION: Final = "endpoints.kubernetes.io/last-change-trigger-time"
 
 
 def _ready_transition_time(pod: JsonObject) -> str:

@@ -16,21 +16,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice, product
 from typing import Final
 
+from argosy.base.well_known import INSTANCE_TYPE_LABEL, ZONE_LABEL
 from argosy.objects.types import JsonObject
 from argosy.scheduling.node_affinity import expression_matches
 from argosy.scheduling.resources import parse_amounts
 from argosy.scheduling.taints import first_untolerated
-from argosy.simulation.inputs.cluster.nodes import (
-    CAPACITY_TYPE_LABEL,
-    INSTANCE_TYPE_LABEL,
-    NODE_POOL_LABEL,
-    list_extended,
-    read_taints,
-)
+from argosy.simulation.inputs.cluster.nodes import CAPACITY_TYPE_LABEL, NODE_POOL_LABEL, list_extended, read_taints
 from argosy.simulation.inputs.cluster.placement import (
     DEFAULT_LABELS,
     PER_NODE_LABELS,
-    ZONE_LABEL,
     GroupFields,
     Placement,
     choose_group_name,

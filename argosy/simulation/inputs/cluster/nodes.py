@@ -6,22 +6,16 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from argosy.base.well_known import INSTANCE_TYPE_LABEL, ZONE_LABEL
 from argosy.objects import quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling.resources import parse_amounts
-from argosy.simulation.inputs.cluster.placement import (
-    PER_NODE_LABELS,
-    ZONE_LABEL,
-    GroupFields,
-    Placement,
-    choose_group_name,
-)
+from argosy.simulation.inputs.cluster.placement import PER_NODE_LABELS, GroupFields, Placement, choose_group_name
 from argosy.simulation.inputs.objects import ObjectSet, dig
 from argosy.simulation.result import Note
 
 NODE_POOL_LABEL: Final = "karpenter.sh/nodepool"
 CAPACITY_TYPE_LABEL: Final = "karpenter.sh/capacity-type"
-INSTANCE_TYPE_LABEL: Final = "node.kubernetes.io/instance-type"
 _POOL_LABELS: Final = (
     *(NODE_POOL_LABEL, "eks.amazonaws.com/nodegroup", "alpha.eksctl.io/nodegroup-name", "argosy.dev/node-group"),
     *("cloud.google.com/gke-nodepool", "kubernetes.azure.com/agentpool", "agentpool", "kops.k8s.io/instancegroup"),

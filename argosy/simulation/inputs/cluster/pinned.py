@@ -6,10 +6,10 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling.node_affinity import REQUIRED_FIELD
-from argosy.simulation.inputs.cluster.placement import HOSTNAME_LABEL
 from argosy.simulation.inputs.objects import dig, pod_template
 from argosy.simulation.scenario import NodeGroup
 

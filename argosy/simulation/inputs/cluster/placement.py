@@ -8,14 +8,13 @@ from dataclasses import dataclass
 from itertools import count
 from typing import Any, Final
 
+from argosy.base.well_known import HOSTNAME_LABEL, ZONE_LABEL
 from argosy.objects.types import JsonObject
 from argosy.scheduling.node_affinity import PREFERRED_FIELD, REQUIRED_FIELD, expression_matches
 from argosy.scheduling.resources import spec_requests
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.objects import dig, pod_template
 
-ZONE_LABEL: Final = "topology.kubernetes.io/zone"
-HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
 PER_NODE_LABELS: Final = (ZONE_LABEL, HOSTNAME_LABEL)
 DEFAULT_LABELS: Final = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
 GroupFields = dict[str, Any]

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy.base.well_known import ZONE_LABEL
 from argosy.objects.types import JsonObject
 from argosy.simulation.inputs.cluster.placement import (
     DEFAULT_LABELS,
     PER_NODE_LABELS,
-    ZONE_LABEL,
     GroupFields,
     Placement,
     choose_group_name,

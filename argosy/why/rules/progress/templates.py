@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
+from argosy.base.well_known import REVISION_ANNOTATION
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
@@ -20,7 +21,6 @@ from argosy.why.rules.phrases import (
 from argosy.why.rules.progress.step import creation_s
 from argosy.why.snapshot import Snapshot, object_kind
 
-REVISION_ANNOTATION: Final = "deployment.kubernetes.io/revision"
 _CONTAINER_LISTS: Final = ("initContainers", "containers")
 _RELEVANT_FIELDS: Final[Mapping[FindingReason, tuple[str, ...]]] = {
     FindingReason.IMAGE: ("image", "imagePullPolicy", "imagePullSecrets", *_CONTAINER_LISTS),

@@ -20,6 +20,7 @@ from typing import Any
 
 import orjson
 
+from argosy.base.well_known import LAST_APPLIED_ANNOTATION
 from argosy.control_plane.apiserver.types.managed_fields.entries import (
     BEFORE_FIRST_APPLY_MANAGER,
     UPDATE_OPERATION,
@@ -60,7 +61,6 @@ from argosy.objects.merge_patch import is_equal_ignoring_nulls
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-LAST_APPLIED_ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 KUBECTL_MANAGER = "kubectl"
 
 Conflicts = dict[FieldManager, FieldSetNode]

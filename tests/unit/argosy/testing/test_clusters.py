@@ -13,11 +13,12 @@ from typing import Any
 import pytest
 import typer
 
+from argosy.base.well_known import LAST_APPLIED_ANNOTATION
 from argosy.cli.app import build_app
 from argosy.client import Client
 from argosy.host import SeededRng, real_host
 from argosy.objects.types import JsonObject
-from argosy.testing import Cluster, CommandFailed, base_cluster, clusters, kubectl_apply
+from argosy.testing import Cluster, CommandFailed, base_cluster, clusters
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 
@@ -190,7 +191,7 @@ def test_apply_creates_new_objects_and_passes_the_rest_to_kubectl(
     custom = {"apiVersion": "example.com/v1", "kind": "Website", "metadata": {"name": "c"}}
     small.apply(node("one"), {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {}})
     assert not handed
-    written = small.get("pod", "a")["metadata"]["annotations"][kubectl_apply.LAST_APPLIED_ANNOTATION]
+    written = small.get("pod", "a")["metadata"]["annotations"][LAST_APPLIED_ANNOTATION]
     assert json.loads(written)["metadata"] == {"name": "a", "namespace": "default", "annotations": {}}
     assert "namespace" not in small.get("node", "one")["metadata"]
     small.apply(node("two"), pod("a"), node("three"))

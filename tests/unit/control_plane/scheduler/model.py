@@ -3,6 +3,7 @@
 import math
 from collections import Counter
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, pod_affinity, ports, resources, taints, topology_spread
@@ -198,12 +199,12 @@ class ReferenceScheduler:
         raw: dict[str, float] = dict.fromkeys(names, 0.0)
         for item in soft:
             domains = {self.domain(name, item.topology_key) for name in taken}
-            size = len(taken) if item.topology_key == topology_spread.HOSTNAME_LABEL else len(domains)
+            size = len(taken) if item.topology_key == HOSTNAME_LABEL else len(domains)
             for name in names:
                 domain = self.domain(name, item.topology_key)
                 if domain is None:
                     continue
-                if item.topology_key == topology_spread.HOSTNAME_LABEL:
+                if item.topology_key == HOSTNAME_LABEL:
                     there = [name]
                 else:
                     there = [

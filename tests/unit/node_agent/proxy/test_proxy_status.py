@@ -6,8 +6,9 @@ import orjson
 
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.status_server import StatusRequest
-from argosy.node_agent.proxy.proxy_metrics import TRIGGER_TIME_ANNOTATION, ProxyMetrics
+from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.proxy_status import TO_BE_DELETED_TAINT, ProxyStatusEndpoints
+from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
 from argosy.objects.times import rfc3339
 from tests.clock import ManualClock
 from tests.scene import real_time, scene

@@ -7,8 +7,8 @@ plugin/pkg/admission/limitranger.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Final
 
+from argosy.base.well_known import LIMIT_RANGER_ANNOTATION
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -18,8 +18,6 @@ from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling import quota
-
-LIMIT_RANGER_ANNOTATION: Final = "kubernetes.io/limit-ranger"
 
 
 class LimitRanger(AdmissionPlugin):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.base.well_known import OS_LABEL
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -17,7 +18,6 @@ from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources as amounts
 
-OS_LABEL: Final = "kubernetes.io/os"
 NODE_CAPACITY_CAUSE: Final = "NodeCapacity"
 """The status cause from which clients such as the VPA learn that retrying will not help."""
 UNSUPPORTED_PLATFORM_CAUSE: Final = "UnsupportedPlatform"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from argosy import logs
-from argosy.control_plane.controllers.node.health import ZONE_LABEL
+from argosy.base.well_known import ZONE_LABEL
 from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUMES, PODS
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError

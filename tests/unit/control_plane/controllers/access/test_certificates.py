@@ -14,6 +14,7 @@ from cryptography.x509.oid import NameOID
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.controllers.access import signing
 from argosy.objects import certificate_requests, conditions, meta
+from argosy.objects.certificate_requests import KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER
 from argosy.objects.types import JsonObject
 from argosy.wire import pki
 from tests.scene import scene
@@ -71,11 +72,9 @@ async def test_a_nodes_client_certificate_is_approved_and_signed(cluster: Cluste
     """The requestor is an administrator here, who may create `nodeclient` requests."""
     cluster.start_controllers("certificatesigningrequest-controller", **write_signing_ca(cluster, tmp_path))
     pem = csr("a", "system:node:a")
-    await cluster.create(
-        CSRS, request("good", signing.KUBELET_CLIENT_SIGNER, pem, CLIENT_USAGES, expirationSeconds=3600)
-    )
+    await cluster.create(CSRS, request("good", KUBELET_CLIENT_SIGNER, pem, CLIENT_USAGES, expirationSeconds=3600))
     wrong = csr("a", "system:node:a", organization="system:masters")
-    await cluster.create(CSRS, request("greedy", signing.KUBELET_CLIENT_SIGNER, wrong, CLIENT_USAGES))
+    await cluster.create(CSRS, request("greedy", KUBELET_CLIENT_SIGNER, wrong, CLIENT_USAGES))
     await cluster.settle()
     found = await cluster.get(CSRS, "good")
     assert found is not None
@@ -101,7 +100,7 @@ async def test_pending_csr_is_deleted_after_a_day(small: World) -> None:
     small.start_controllers("certificatesigningrequest-controller")
     pem = csr("a", "system:node:a", organization="system:masters")
     await small.client.resource("certificates.k8s.io", "v1", "certificatesigningrequests").create(
-        request("greedy", signing.KUBELET_CLIENT_SIGNER, pem, CLIENT_USAGES)
+        request("greedy", KUBELET_CLIENT_SIGNER, pem, CLIENT_USAGES)
     )
     await small.settle(24 * 3600 - 60)
     assert small.names("certificatesigningrequests", "") == ["greedy"]
@@ -141,7 +140,7 @@ def serving_csr(hosts: tuple[str, ...], seen: str = "10.77.3.1", username: str =
     """Build a serving CSR for node a, which the API server received from the address `seen`."""
     pem = csr("r", "system:node:a", hosts=hosts)
     extra = {certificate_requests.SOURCE_ADDRESS_KEY: [seen]}
-    return request("r", signing.KUBELET_SERVING_SIGNER, pem, SERVER_USAGES, username=username, extra=extra)
+    return request("r", KUBELET_SERVING_SIGNER, pem, SERVER_USAGES, username=username, extra=extra)
 
 
 @pytest.mark.parametrize(
@@ -161,7 +160,7 @@ def test_serving_csr_must_be_for_the_requesting_node(
     username: str, hosts: tuple[str, ...], of: JsonObject | None, own: bool
 ) -> None:
     parsed = signing.parse_csr(serving_csr(hosts, username=username))
-    signing.validate_csr(parsed, signing.KUBELET_SERVING_SIGNER)
+    signing.validate_csr(parsed, KUBELET_SERVING_SIGNER)
     assert signing.is_own_serving_request(parsed, of) is own
 
 
@@ -200,7 +199,7 @@ async def test_a_node_gets_no_certificate_that_passes_for_the_api_server(cluster
     requests = evil.resource("certificates.k8s.io", "v1", "certificatesigningrequests")
     for name, hosts in (("named", addresses), ("numbered", addresses[:2])):
         pem = csr(name, "system:node:evil", hosts=tuple(hosts))
-        await requests.create(request(name, signing.KUBELET_SERVING_SIGNER, pem, SERVER_USAGES))
+        await requests.create(request(name, KUBELET_SERVING_SIGNER, pem, SERVER_USAGES))
     await cluster.settle()
     assert await get_issued_certificate(cluster, "named") is None
     numbered = await get_issued_certificate(cluster, "numbered")
@@ -223,7 +222,7 @@ async def test_serving_certificate_excludes_a_load_balancer_address(cluster: Clu
     user = User("system:node:a", ("system:nodes",), extra={certificate_requests.SOURCE_ADDRESS_KEY: (balancer,)})
     client = await cluster.start_api_server("api:6446", user)
     await client.nodes.create({"apiVersion": "v1", "kind": "Node", **node("a", balancer)})
-    asked = request("a", signing.KUBELET_SERVING_SIGNER, csr("a", "system:node:a", hosts=(balancer,)), SERVER_USAGES)
+    asked = request("a", KUBELET_SERVING_SIGNER, csr("a", "system:node:a", hosts=(balancer,)), SERVER_USAGES)
     await client.resource("certificates.k8s.io", "v1", "certificatesigningrequests").create(asked)
     await cluster.settle()
     found = await get_issued_certificate(cluster, "a")
@@ -231,7 +230,7 @@ async def test_serving_certificate_excludes_a_load_balancer_address(cluster: Clu
     assert not [item for item in found.extensions if isinstance(item.value, x509.SubjectAlternativeName)]
 
 
-@pytest.mark.parametrize("signer", [signing.KUBELET_SERVING_SIGNER, signing.KUBELET_CLIENT_SIGNER])
+@pytest.mark.parametrize("signer", [KUBELET_SERVING_SIGNER, KUBELET_CLIENT_SIGNER])
 def test_csr_with_several_common_names_is_rejected(signer: str) -> None:
     """Without a DNS name to check, clients compare every common name."""
     names = [(NameOID.ORGANIZATION_NAME, "system:nodes"), (NameOID.COMMON_NAME, "system:node:a")]
@@ -248,6 +247,6 @@ def test_malformed_csrs_are_rejected() -> None:
     for text in ("", "!!", base64.b64encode(b"-----BEGIN CERTIFICATE REQUEST-----").decode()):
         with pytest.raises(signing.InvalidCsrError):
             signing.parse_csr({"spec": {"request": text}})
-    bare = signing.parse_csr(request("r", signing.KUBELET_SERVING_SIGNER, csr("r", "system:node:a"), SERVER_USAGES))
+    bare = signing.parse_csr(request("r", KUBELET_SERVING_SIGNER, csr("r", "system:node:a"), SERVER_USAGES))
     with pytest.raises(signing.InvalidCsrError, match="subjectAltName is required"):
-        signing.validate_csr(bare, signing.KUBELET_SERVING_SIGNER)
+        signing.validate_csr(bare, KUBELET_SERVING_SIGNER)

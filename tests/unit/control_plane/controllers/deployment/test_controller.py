@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from argosy.base.well_known import REVISION_ANNOTATION
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment import replica_sets
 from argosy.objects import conditions, meta
@@ -67,10 +68,10 @@ async def test_new_deployment_creates_a_replicaset_and_becomes_available(world: 
     assert meta.name(replica_set) == f"web-{hash_}"
     assert replica_set["spec"]["selector"] == {"matchLabels": {"app": "web", "pod-template-hash": hash_}}
     assert meta.annotations(replica_set) == {
-        replica_sets.REVISION_ANNOTATION: "1", replica_sets.DESIRED_REPLICAS_ANNOTATION: "3",
+        REVISION_ANNOTATION: "1", replica_sets.DESIRED_REPLICAS_ANNOTATION: "3",
         replica_sets.MAX_REPLICAS_ANNOTATION: "4",
     }  # fmt: skip
-    assert meta.annotations(get_deployment(world)) == {replica_sets.REVISION_ANNOTATION: "1"}
+    assert meta.annotations(get_deployment(world)) == {REVISION_ANNOTATION: "1"}
     status = dict(get_deployment(world)["status"])
     found = {each["type"]: (each["status"], each["reason"], each["message"]) for each in status.pop("conditions")}
     assert status == {
@@ -105,7 +106,7 @@ async def test_rolling_update_respects_max_surge_and_max_unavailable(world: Worl
     assert min(least) == 3
     assert max(most) == 4
     assert progressing_condition(world) == ("True", "NewReplicaSetAvailable")
-    assert meta.annotations(get_deployment(world))[replica_sets.REVISION_ANNOTATION] == "2"
+    assert meta.annotations(get_deployment(world))[REVISION_ANNOTATION] == "2"
 
 
 @scene(run)
@@ -118,9 +119,9 @@ async def test_rollback_reuses_the_old_replicaset_with_a_new_revision(world: Wor
     assert len(world.api.all("replicasets")) == 2
     assert replicas_by_image(world) == {"app:1": 3, "app:2": 0}
     [back] = [each for each in world.api.all("replicasets") if desired_replicas(each)]
-    assert meta.annotations(back)[replica_sets.REVISION_ANNOTATION] == "3"
+    assert meta.annotations(back)[REVISION_ANNOTATION] == "3"
     assert meta.annotations(back)[replica_sets.HISTORY_ANNOTATION] == "1"
-    assert meta.annotations(get_deployment(world))[replica_sets.REVISION_ANNOTATION] == "3"
+    assert meta.annotations(get_deployment(world))[REVISION_ANNOTATION] == "3"
 
 
 @scene(run)
@@ -133,7 +134,7 @@ async def test_stuck_rollout_is_superseded_by_the_next(world: World) -> None:
     set_image(world, "app:3")
     await world.settle(30)
     assert replicas_by_image(world) == {"app:1": 0, "app:2": 0, "app:3": 3}
-    assert meta.annotations(get_deployment(world))[replica_sets.REVISION_ANNOTATION] == "3"
+    assert meta.annotations(get_deployment(world))[REVISION_ANNOTATION] == "3"
     assert progressing_condition(world) == ("True", "NewReplicaSetAvailable")
 
 

@@ -1,5 +1,6 @@
 """Tests for rolling a Deployment back through the rollback annotation."""
 
+from argosy.base.well_known import REVISION_ANNOTATION
 from argosy.control_plane.controllers.deployment import replica_sets
 from argosy.objects import meta
 from tests.scene import scene
@@ -40,5 +41,5 @@ async def test_rollback_annotation_restores_an_earlier_revision(world: World) ->
     assert told[-1] == 'Normal DeploymentRollback: Rolled back deployment "web" to revision 1'
     assert replicas_by_image(world) == {"app:1": 3, "app:2": 0}
     annotations = meta.annotations(get_deployment(world))
-    assert (annotations[replica_sets.REVISION_ANNOTATION], annotations["why"]) == ("3", "first")
+    assert (annotations[REVISION_ANNOTATION], annotations["why"]) == ("3", "first")
     assert get_deployment(world)["spec"]["template"]["metadata"]["labels"] == {"app": "web"}

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from argosy.base.well_known import ZONE_LABEL
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.node import health
 from argosy.objects import conditions, meta
@@ -27,7 +28,7 @@ class FakeNodes:
         self.world = world
         self.silent: set[str] = set()
         for name in names:
-            labels = {health.ZONE_LABEL: zone} if zone else {}
+            labels = {ZONE_LABEL: zone} if zone else {}
             node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {}}
             world.api.put("nodes", node)
             self.report_conditions(name, "True")

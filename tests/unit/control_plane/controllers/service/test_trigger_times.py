@@ -1,7 +1,8 @@
 """Tests for the last-change-trigger-time annotation on endpoints."""
 
-from argosy.control_plane.controllers.service.trigger_times import TRIGGER_TIME_ANNOTATION, TriggerTimeTracker
+from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker
 from argosy.objects import meta
+from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from tests.scene import scene

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.host import Host
 from argosy.objects import meta, storage
@@ -18,8 +19,8 @@ from tests.unit.control_plane.scheduler.framework.test_volume_claims import (
 )
 from tests.unit.control_plane.scheduler.world import FakeApi, node, run
 
-ON_B = {"matchLabels": {storage.HOSTNAME_LABEL: "b"}}
-NOT_A = {"matchExpressions": [{"key": storage.HOSTNAME_LABEL, "operator": "NotIn", "values": ["a"]}]}
+ON_B = {"matchLabels": {HOSTNAME_LABEL: "b"}}
+NOT_A = {"matchExpressions": [{"key": HOSTNAME_LABEL, "operator": "NotIn", "values": ["a"]}]}
 
 
 def publish_capacity(api: FakeApi, fields: JsonObject) -> None:
@@ -95,7 +96,7 @@ def test_more_free_storage_outweighs_more_free_cpu_since_1_37(emulate, version, 
         api.put("storageclasses", storage_class("local", provisioner="disk"))
         driver(api, True)
         for name, size, topology in (
-            ("a", "1Gi", {"matchLabels": {storage.HOSTNAME_LABEL: "a"}}),
+            ("a", "1Gi", {"matchLabels": {HOSTNAME_LABEL: "a"}}),
             ("b", "1Ti", NOT_A),
         ):
             publish_capacity(
@@ -103,7 +104,7 @@ def test_more_free_storage_outweighs_more_free_cpu_since_1_37(emulate, version, 
             )
             if has_free_pvs:
                 made = volume(name)
-                on_node = {"key": storage.HOSTNAME_LABEL, "operator": "In", "values": [name]}
+                on_node = {"key": HOSTNAME_LABEL, "operator": "In", "values": [name]}
                 affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}}
                 made["spec"] |= {"capacity": {"storage": size}, "nodeAffinity": affinity}
                 api.put("persistentvolumes", made)

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from argosy.base.well_known import HOSTNAME_LABEL
 from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.host import Host
 from argosy.objects import conditions, meta, storage
@@ -153,7 +154,7 @@ async def test_selected_node_is_set_on_pvcs_that_need_provisioning(
 ) -> None:
     api.put("nodes", node("a"))
     api.put("nodes", node("b", cpu="1"))
-    terms = [{"matchLabelExpressions": [{"key": storage.HOSTNAME_LABEL, "values": ["b"]}]}]
+    terms = [{"matchLabelExpressions": [{"key": HOSTNAME_LABEL, "values": ["b"]}]}]
     api.put("storageclasses", storage_class("made", provisioner="example.com/x"))
     api.put("storageclasses", storage_class("b-only", provisioner="example.com/x", allowedTopologies=terms))
     api.put("persistentvolumeclaims", make_pvc("c", "made"))
