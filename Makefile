@@ -36,7 +36,7 @@ down: ## Delete that cluster.
 
 # It compares the working tree with main. For the last commit: make quick BASE=HEAD~1. LIMIT=0 lifts the time limit.
 quick: deps-unit ## Run `make check` and the tests nearest to your change.
-	$(BIN)/python -m tests.quick $(if $(BASE),--base $(BASE)) $(if $(LIMIT),--limit $(LIMIT))
+	$(BIN)/python -m tests.runner.quick $(if $(BASE),--base $(BASE)) $(if $(LIMIT),--limit $(LIMIT))
 
 test: deps-test ## Run `make check`, the fast unit tests and a real cluster.
 	$(BIN)/python -m tests
@@ -55,7 +55,7 @@ test-host: deps ## Test in a VM with systemd, AppArmor, Docker and ufw.
 # The lowest and the newest library versions that pyproject.toml allows. The newest on another Python:
 # make test-versions NEWEST_PYTHON=python3.14
 test-versions: deps ## Test with the oldest and newest allowed dependencies.
-	$(BIN)/python -m tests.versions $(if $(NEWEST_PYTHON),--newest-python $(NEWEST_PYTHON))
+	$(BIN)/python -m tests.runner.versions $(if $(NEWEST_PYTHON),--newest-python $(NEWEST_PYTHON))
 
 check: deps-check lint types imports ## Run the lint, types and imports targets.
 
@@ -76,14 +76,14 @@ unit: deps-unit ## Run the unit tests. FILE= selects some of them.
 # Runs what `make test test-slow` has no time for: many more simulation seeds and property-test cases, every installed kubectl
 # version, and the tests marked `soak`. The seeds change daily. To choose them: make soak SHARD=sim SEEDS=1000-3000
 soak: deps ## Run the long tests. SHARD= selects a shard of them.
-	$(BIN)/python -m tests.shards $(SHARD) $(if $(SEEDS),--seeds $(SEEDS))
+	$(BIN)/python -m tests.runner.shards $(SHARD) $(if $(SEEDS),--seeds $(SEEDS))
 
 soak-shards: ## List the shards of `make soak`.
-	@$(PYTHON) -m tests.shards --list $(if $(SEEDS),--seeds $(SEEDS))
+	@$(PYTHON) -m tests.runner.shards --list $(if $(SEEDS),--seeds $(SEEDS))
 
 # Run it again to resume after an interruption or a fix. To start over with new seeds: make release-check FRESH=1
 release-check: deps ## Sample the long tests before a release; about 90 minutes.
-	$(BIN)/python -m tests.release_check $(if $(FRESH),--fresh)
+	$(BIN)/python -m tests.runner.release_check $(if $(FRESH),--fresh)
 
 # Slow results do not fail this target.
 bench: deps ## Run the benchmarks and compare with similar tools.
@@ -94,23 +94,23 @@ spike: deps ## Measure how fast autoscaling follows a load spike.
 	$(BIN)/python -m tests.spike
 
 docs: deps-check ## Regenerate the reference pages and argosy/typed/.
-	$(BIN)/python deploy/tools/commands.py
-	$(BIN)/python deploy/tools/python_api.py
-	$(BIN)/python deploy/tools/typed_kinds.py
+	$(BIN)/python tests/tools/commands.py
+	$(BIN)/python tests/tools/python_api.py
+	$(BIN)/python tests/tools/typed_kinds.py
 	$(BIN)/python -m argosy.deploy.config.reference docs/reference/configuration.md
 
 site: deps-unit ## Build the manual into site/. Broken links are errors.
 	$(BIN)/zensical build --clean --strict
 	@echo "To read it at http://127.0.0.1:8000, run: $(BIN)/python -m http.server --bind 127.0.0.1 --directory site"
 
-page: ## Build the web UI into argosy/ui/built/ (needs Node.js).
-	cd argosy/ui/web && npm ci --ignore-scripts --no-audit --no-fund && npm run build
+page: ## Build the web UI into argosy/_diagnosis/ui/built/ (needs Node.js).
+	cd argosy/_diagnosis/ui/web && npm ci --ignore-scripts --no-audit --no-fund && npm run build
 
 picture: deps ## Retake docs/page.png, the screenshot of the web UI.
 	$(BIN)/python -m tests.page.picture docs/page.png
 
 proto: deps ## Regenerate the protobuf code.
-	$(BIN)/python deploy/tools/protos.py
+	$(BIN)/python tests/tools/protos.py
 
 clean: ## Remove the virtual environment and the tools' caches.
 	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .cache site

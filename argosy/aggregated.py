@@ -3,14 +3,14 @@
 `AggregatedServer` authenticates and authorises each request, serves discovery, and passes the rest to your handler.
 """
 
-from argosy.base import lazy_names as _lazy_names
+from argosy._base import lazy_names as _lazy_names
 
 TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
-    from argosy.control_plane.aggregated.access import Access
-    from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersion
-    from argosy.control_plane.aggregated.identity import Trust
-    from argosy.control_plane.aggregated.server import AggregatedServer
+    from argosy._sdk.aggregated.access import Access
+    from argosy._sdk.aggregated.calls import ApiResource, Call, GroupVersion
+    from argosy._sdk.aggregated.identity import Trust
+    from argosy._sdk.aggregated.server import AggregatedServer
 
 __all__ = [
     "Access",
@@ -24,11 +24,11 @@ __all__ = [
 _lazy_names.install_lazy_attributes(
     __name__,
     {
-        "Access": "argosy.control_plane.aggregated.access",
-        "ApiResource": "argosy.control_plane.aggregated.calls",
-        "Call": "argosy.control_plane.aggregated.calls",
-        "GroupVersion": "argosy.control_plane.aggregated.calls",
-        "Trust": "argosy.control_plane.aggregated.identity",
-        "AggregatedServer": "argosy.control_plane.aggregated.server",
+        "Access": "argosy._sdk.aggregated.access",
+        "ApiResource": "argosy._sdk.aggregated.calls",
+        "Call": "argosy._sdk.aggregated.calls",
+        "GroupVersion": "argosy._sdk.aggregated.calls",
+        "Trust": "argosy._sdk.aggregated.identity",
+        "AggregatedServer": "argosy._sdk.aggregated.server",
     },
 )

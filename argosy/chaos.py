@@ -8,19 +8,19 @@
 In tests, use `cluster.chaos`, which also heals any fault that a test leaves behind.
 """
 
-from argosy.base import lazy_names as _lazy_names
+from argosy._base import lazy_names as _lazy_names
 
 TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
-    from argosy.deploy.chaos.api import Chaos, Injected
-    from argosy.deploy.chaos.fault import Fault, FaultError, FaultNeverFired, NoHitsWarning, ProbeSourceWarning
-    from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
-    from argosy.deploy.chaos.pods.api import PodChaos
-    from argosy.deploy.chaos.pods.injected import InjectedPodFault
-    from argosy.deploy.chaos.pods.probe import ProbeReport, TrafficProbe
-    from argosy.deploy.chaos.schedule import Step
-    from argosy.deploy.chaos.verdict.result import ChaosTestFailed, ChaosTestResult
-    from argosy.deploy.chaos.verdict.workloads.base import Rejected, Server
+    from argosy._faults.api import Chaos, Injected
+    from argosy._faults.chaos_test.result import ChaosTestFailed, ChaosTestResult
+    from argosy._faults.chaos_test.workloads.base import Rejected, Server
+    from argosy.deploy.faults.fault import Fault, FaultError, FaultNeverFired, NoHitsWarning, ProbeSourceWarning
+    from argosy.deploy.faults.injected_api_fault import InjectedApiFault
+    from argosy.deploy.faults.pods.api import PodChaos
+    from argosy.deploy.faults.pods.injected import InjectedPodFault
+    from argosy.deploy.faults.pods.probe import ProbeReport, TrafficProbe
+    from argosy.deploy.faults.schedule import Step
 
 __all__ = [
     "Chaos",
@@ -45,22 +45,22 @@ __all__ = [
 _lazy_names.install_lazy_attributes(
     __name__,
     {
-        "Chaos": "argosy.deploy.chaos.api",
-        "Injected": "argosy.deploy.chaos.api",
-        "Fault": "argosy.deploy.chaos.fault",
-        "FaultError": "argosy.deploy.chaos.fault",
-        "NoHitsWarning": "argosy.deploy.chaos.fault",
-        "ProbeSourceWarning": "argosy.deploy.chaos.fault",
-        "FaultNeverFired": "argosy.deploy.chaos.fault",
-        "InjectedApiFault": "argosy.deploy.chaos.injected_api_fault",
-        "InjectedPodFault": "argosy.deploy.chaos.pods.injected",
-        "PodChaos": "argosy.deploy.chaos.pods.api",
-        "ProbeReport": "argosy.deploy.chaos.pods.probe",
-        "TrafficProbe": "argosy.deploy.chaos.pods.probe",
-        "Step": "argosy.deploy.chaos.schedule",
-        "ChaosTestFailed": "argosy.deploy.chaos.verdict.result",
-        "ChaosTestResult": "argosy.deploy.chaos.verdict.result",
-        "Rejected": "argosy.deploy.chaos.verdict.workloads.base",
-        "Server": "argosy.deploy.chaos.verdict.workloads.base",
+        "Chaos": "argosy._faults.api",
+        "Injected": "argosy._faults.api",
+        "Fault": "argosy.deploy.faults.fault",
+        "FaultError": "argosy.deploy.faults.fault",
+        "NoHitsWarning": "argosy.deploy.faults.fault",
+        "ProbeSourceWarning": "argosy.deploy.faults.fault",
+        "FaultNeverFired": "argosy.deploy.faults.fault",
+        "InjectedApiFault": "argosy.deploy.faults.injected_api_fault",
+        "InjectedPodFault": "argosy.deploy.faults.pods.injected",
+        "PodChaos": "argosy.deploy.faults.pods.api",
+        "ProbeReport": "argosy.deploy.faults.pods.probe",
+        "TrafficProbe": "argosy.deploy.faults.pods.probe",
+        "Step": "argosy.deploy.faults.schedule",
+        "ChaosTestFailed": "argosy._faults.chaos_test.result",
+        "ChaosTestResult": "argosy._faults.chaos_test.result",
+        "Rejected": "argosy._faults.chaos_test.workloads.base",
+        "Server": "argosy._faults.chaos_test.workloads.base",
     },
 )

@@ -15,10 +15,10 @@ import tempfile
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import CONTAINER_READY_PREFIX
-from argosy.host import RealRng
+from argosy._base.errors import UserError
+from argosy._base.host import RealRng
+from argosy._base.ip_families import join_host_port
+from argosy._base.well_known import CONTAINER_READY_PREFIX
 
 try:
     from docker.errors import DockerException
@@ -28,8 +28,8 @@ except ModuleNotFoundError as error:
     raise ModuleNotFoundError(f"{error}; install Argosy with the extra `testcontainers`", name=error.name) from None
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.sync_client import SyncClient
+    from argosy._sdk.client import Client
+    from argosy._sdk.sync_client import SyncClient
 
 __all__ = ["ArgosyContainer", "ContainerError"]
 
@@ -79,13 +79,13 @@ class ArgosyContainer(DockerContainer):
 
     def client(self) -> Client:
         """Return a new asyncio client with administrator rights. Use it in one event loop and close it."""
-        from argosy.client import Client
+        from argosy._sdk.client import Client
 
         return Client.connect(self.kubeconfig())
 
     def sync_client(self) -> SyncClient:
         """Return a new blocking client with administrator rights."""
-        from argosy.sync_client import SyncClient
+        from argosy._sdk.sync_client import SyncClient
 
         return SyncClient.connect(self.kubeconfig())
 
@@ -148,7 +148,7 @@ class ArgosyContainer(DockerContainer):
         """Move a file or a directory's files out of the container, readable only by this user. Raises OSError."""
         import shutil
 
-        from argosy.recording import private_files
+        from argosy._diagnosis.recording import private_files
 
         with tempfile.TemporaryFile() as file:
             file.writelines(self.get_wrapped_container().get_archive(source)[0])

@@ -14,8 +14,10 @@ import sys
 from collections.abc import Mapping
 from typing import IO, Final
 
-from argosy import logs
-from argosy.daemon import event_loop, flags, process_memory
+from argosy._base import logs
+from argosy._base.host import Host, real_host
+from argosy._servers.daemon import event_loop, flags, process_memory
+from argosy._wire.http2 import server as _server  # noqa: F401  # as argosy/_servers/daemon/entry.py has it
 from argosy.etcd.config import Config, peer_url_to_address
 from argosy.etcd.consensus.admission import DataDirMismatchError, MemberRemovedError
 from argosy.etcd.errors import UnknownCommandError
@@ -26,8 +28,6 @@ from argosy.etcd.storage.record_disk import RecordingDisk
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal import WalFailed
 from argosy.etcd.storage.wal_format import WalCorrupt, WalOwnerMismatch
-from argosy.host import Host, real_host
-from argosy.wire.http2 import server as _server  # noqa: F401  # as argosy/daemon/entry.py has it
 
 log = logs.get("etcd")
 

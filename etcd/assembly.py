@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import ExitStack
 from dataclasses import dataclass
 
+from argosy._base.host import Host
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.admission import AdmissionCallbacks, DataDirectory, PeerAdmission
@@ -37,7 +38,6 @@ from argosy.etcd.storage.marks import MarksFile
 from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.writers import SubmitDiskJob
-from argosy.host import Host
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from dataclasses import dataclass
 
-from argosy.daemon.flags import option
+from argosy._servers.daemon.flags import option
 
 MAX_REQUEST_BYTES = 10 << 20
 """The upper bound of --max-request-bytes. A log entry must fit into one peer message."""

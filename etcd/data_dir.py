@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from typing import Final
 
+from argosy._base.host import Disk
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.joining import founding_member_identity
 from argosy.etcd.snapshot_file.directory_copy import DirectoryCopy
@@ -22,7 +23,6 @@ from argosy.etcd.storage.snapshot import SnapshotCorrupt, SnapshotManager
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.wal_format import WalCorrupt
 from argosy.etcd.storage.writers import SubmitDiskJob
-from argosy.host import Disk
 
 READ_ATTEMPTS: Final = 3
 """A member that writes during a read can make its files look damaged once, but hardly every time."""

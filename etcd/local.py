@@ -11,6 +11,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from argosy._base.host import Clock, Host, Rng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
+from argosy._wire.rpc import Methods
+from argosy._wire.served_calls import ServerCallStats
 from argosy.etcd import errors, service
 from argosy.etcd.config import RequestLimits
 from argosy.etcd.errors import EtcdError
@@ -22,11 +27,6 @@ from argosy.etcd.state.members import MemberChange
 from argosy.etcd.state.tokens import AuthTokens
 from argosy.etcd.state.watch_hub import WatchHub
 from argosy.etcd.storage.sync_times import WalLatencyMetrics
-from argosy.host import Clock, Host, Rng
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
-from argosy.wire.rpc import Methods
-from argosy.wire.served_calls import ServerCallStats
 
 
 class InProcessEtcd:

@@ -1,6 +1,6 @@
 """Runs one etcd member: its lifecycle, its Raft ticks and the operations that the client services call.
 
-`python -m argosy.etcd` runs `Member.run`. The simulator runs it with other seams: peer links over `argosy.wire.rpc`
+`python -m argosy.etcd` runs `Member.run`. The simulator runs it with other seams: peer links over `argosy._wire.rpc`
 instead of TCP, and disk I/O inline instead of in threads. argosy.etcd.assembly builds the member's components.
 """
 
@@ -10,8 +10,15 @@ import asyncio
 from collections.abc import Callable
 from contextlib import ExitStack
 
-from argosy import logs
-from argosy.daemon.flags import missing_flag_error
+from argosy._base import logs
+from argosy._base.host import Clock, Host, Rng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
+from argosy._base.tasks import background
+from argosy._servers.daemon.flags import missing_flag_error
+from argosy._wire.inbox import resolve_future
+from argosy._wire.rpc import Network, Server, Tls
+from argosy._wire.served_calls import ServerCallStats
 from argosy.etcd import errors, service
 from argosy.etcd.assembly import MemberCallbacks, MemberDependencies, assemble_member
 from argosy.etcd.config import Config
@@ -35,13 +42,6 @@ from argosy.etcd.storage import lost_files
 from argosy.etcd.storage.sync_times import WalLatencyMetrics
 from argosy.etcd.storage.wal import WalFailed
 from argosy.etcd.storage.writers import LoopWriter, SubmitDiskJob, ThreadWriter
-from argosy.host import Clock, Host, Rng
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
-from argosy.tasks import background
-from argosy.wire.inbox import resolve_future
-from argosy.wire.rpc import Network, Server, Tls
-from argosy.wire.served_calls import ServerCallStats
 
 log = logs.get("etcd.member")
 

@@ -11,7 +11,9 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Disk
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.membership import Membership
 from argosy.etcd.consensus.peer_requests import PeerRequests
@@ -19,8 +21,6 @@ from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.store import EtcdBackend
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage.mirrored_file import PATH_ERRORS
-from argosy.host import Disk
-from argosy.pb import etcd_pb2 as pb
 
 log = logs.get("etcd.nospace_alarm")
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from argosy._base.host import Host
+from argosy._wire.memory import MemoryHost
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.sim_peers import MemoryPeerTransport
 from argosy.etcd.member import Member
 from argosy.etcd.storage.writers import LoopWriter
-from argosy.host import Host
-from argosy.wire.memory import MemoryHost
 
 DEFAULT_DISK_LATENCY_S = 0.002
 

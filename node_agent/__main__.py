@@ -16,14 +16,18 @@ from typing import TYPE_CHECKING
 
 import aiohttp.web  # noqa: F401  # by the server, at once: what is loaded here is shared (deploy/supervisor/zygote.py)
 
-from argosy import logs
-from argosy.base.optional_dependencies import require_tracing_extra
-from argosy.client import Client
-from argosy.daemon import event_loop
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.flags import parse
-from argosy.daemon.fork import set_process_name
-from argosy.host import Host, real_host
+from argosy._base import logs
+from argosy._base.host import Host, real_host
+from argosy._base.optional_dependencies import require_tracing_extra
+from argosy._base.tasks import background
+from argosy._sdk.client import Client
+from argosy._servers.daemon import event_loop
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._servers.daemon.flags import parse
+from argosy._servers.daemon.fork import set_process_name
+from argosy._wire.http import StreamHttpClient
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Channel, Tls
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.devices import plugins as device_plugins
@@ -59,13 +63,9 @@ from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.volumes.csi.source import LazyCsiManager
 from argosy.node_agent.volumes.loss_check import LossCheck
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
-from argosy.tasks import background
-from argosy.wire.http import StreamHttpClient
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Channel, Tls
 
 if TYPE_CHECKING:
-    from argosy.daemon.tracing import Tracer
+    from argosy._servers.daemon.tracing import Tracer
 
 log = logs.get("node_agent")
 
@@ -95,8 +95,8 @@ def _dial_runtime(config: Config, host: Host, network: Http2Network) -> tuple[Ch
     if not config.tracing_endpoint:
         return channel, None
     require_tracing_extra()
-    from argosy.config_file.tracing import TracingSettings
-    from argosy.daemon.tracing import Tracer
+    from argosy._base.config_file.tracing import TracingSettings
+    from argosy._servers.daemon.tracing import Tracer
     from argosy.node_agent.runtime.traced import TracedChannel
 
     settings = TracingSettings(config.tracing_endpoint, config.tracing_sampling_rate_per_million)

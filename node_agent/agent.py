@@ -11,11 +11,17 @@ import asyncio
 import functools
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 
-from argosy import logs
-from argosy.client import Client
-from argosy.events import EventRecorder
-from argosy.host import Host
-from argosy.lookup import instance_metadata
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.pod_qos import BURSTABLE, qos_class
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._servers.lookup import instance_metadata
 from argosy.node_agent.config import Config, validate_gated_flags
 from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
@@ -56,12 +62,6 @@ from argosy.node_agent.volumes.local.copier import VolumeCopier
 from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolumeDirectory, single_node_scope
 from argosy.node_agent.volumes.tokens import TokenCache
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.errors import ApiError
-from argosy.objects.pod_qos import BURSTABLE, qos_class
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("node_agent.agent")
 

@@ -13,8 +13,11 @@ import shutil
 import sys
 from typing import Final
 
-from argosy.base.errors import describe_error
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.errors import describe_error
+from argosy._base.well_known import POD_BRIDGE
+from argosy._servers.pod_network import ipvs, tunnel
+from argosy._servers.pod_network.firewall import accept_rules
+from argosy._servers.pod_network.kernel import ROUTE_PROTOCOL, KernelError
 from argosy.node_agent.faults.network import effect as network_faults
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network.host_ports import HOSTPORT_DNAT_CHAIN, SHARED_CHAINS
@@ -23,9 +26,6 @@ from argosy.node_agent.proxy.iptables import IptablesApplier
 from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
-from argosy.pod_network import ipvs, tunnel
-from argosy.pod_network.firewall import accept_rules
-from argosy.pod_network.kernel import ROUTE_PROTOCOL, KernelError
 
 IP_FAMILIES: Final = (("IPv4", "-4", "iptables"), ("IPv6", "-6", "ip6tables"))
 

@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from argosy import versions
-from argosy.daemon.flags import choice_parser, option, parse_seconds
+from argosy._kube import versions
+from argosy._servers.daemon.flags import choice_parser, option, parse_seconds
 
 DEFAULT_HARD_EVICTION_THRESHOLDS = (
     "memory.available<100Mi",

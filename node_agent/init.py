@@ -19,10 +19,10 @@ import sys
 from dataclasses import dataclass, field, fields
 from typing import Any
 
-from argosy.base.well_known import NODE_STATUS_FILE
-from argosy.files import atomic_file
-from argosy.files.log_rotation import open_process_log, rotate_if_too_large
-from argosy.host import Clock, RealClock
+from argosy._base.files import atomic_file
+from argosy._base.files.log_rotation import open_process_log, rotate_if_too_large
+from argosy._base.host import Clock, RealClock
+from argosy._base.well_known import NODE_STATUS_FILE
 
 INITIAL_BACKOFF_S = 0.1
 MAX_BACKOFF_S = 10.0
@@ -48,7 +48,7 @@ class Service:
     after: str = ""
     """A file (a socket) to wait for before the first start."""
     hold: str = ""
-    """A file whose presence keeps the service from starting, for fault injection (deploy.chaos)."""
+    """A file whose presence keeps the service from starting, for fault injection (deploy.faults)."""
     node_stop_s: float = 0.0
     """If nonzero, a graceful shutdown first sends the service SIGPWR and waits this long for it to exit."""
     environment: dict[str, str] = field(default_factory=dict)
@@ -314,7 +314,7 @@ def supervise(init: Init) -> None:
         return
     except RunInForkedChild as service:
         arguments = service.arguments
-    from argosy.daemon.fork import run_as_main
+    from argosy._servers.daemon.fork import run_as_main
 
     run_as_main(arguments)
 

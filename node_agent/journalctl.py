@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from argosy.cel.patterns import PatternError
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._kube.cel.patterns import PatternError
 from argosy.node_agent.kubelet_api.host_logs import HOST_LOG_DIR
 from argosy.node_agent.kubelet_api.log_query import LogQuery
 from argosy.node_agent.kubelet_api.service_logs import NODE_SERVICE_LOGS, read_services

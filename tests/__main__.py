@@ -1,10 +1,10 @@
 """`python -m tests` runs the static checks and the short tests in parallel sessions, and `--slow` runs the others.
 
-tests/speeds.py says which test is which.
+tests/runner/speeds.py says which test is which.
 
-The end-to-end tests mostly wait for clusters, and two sessions take them from one queue (tests/batches.py). The other
-tests run at a lower priority so that the clusters do not wait for CPU, and in two sessions so that they use both
-cores once the clusters are gone.
+The end-to-end tests mostly wait for clusters, and two sessions take them from one queue (tests/runner/batches.py).
+The other tests run at a lower priority so that the clusters do not wait for CPU, and in two sessions so that they use
+both cores once the clusters are gone.
 
 Any failure fails the run, and so does a test that no session ran or that two did. No test is rerun.
 
@@ -28,10 +28,18 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from tests.cpu_time import CpuClock
 from tests.e2e import clients
-from tests.sessions import CACHE, CHECKS, LabeledProcess, PytestSession, prepare_runner, summarize, wait_for_all
-from tests.targets import QUEUE_SESSIONS, UNIT_SESSIONS
+from tests.runner.cpu_time import CpuClock
+from tests.runner.sessions import (
+    CACHE,
+    CHECKS,
+    LabeledProcess,
+    PytestSession,
+    prepare_runner,
+    summarize,
+    wait_for_all,
+)
+from tests.runner.targets import QUEUE_SESSIONS, UNIT_SESSIONS
 
 NICE_COMMAND = ("nice", "-n", "5")
 MAX_LISTED_TESTS = 10

@@ -9,15 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from tests import soak, timeouts
-from tests.async_errors import AsyncErrors
-from tests.batches import BatchLoop
-from tests.cpu_time import CpuReport
-from tests.kept_files import KeptFiles
-from tests.outcomes import OutcomeLog
-from tests.sample import Sample
-from tests.selection import Selection
-from tests.targets import PYTEST_SHARDS
+from tests.runner import timeouts
+from tests.runner.async_errors import AsyncErrors
+from tests.runner.batches import BatchLoop
+from tests.runner.cpu_time import CpuReport
+from tests.runner.kept_files import KeptFiles
+from tests.runner.outcomes import OutcomeLog
+from tests.runner.sample import Sample
+from tests.runner.selection import Selection
+from tests.runner.targets import PYTEST_SHARDS
+from tests.support import soak
 
 # These boot a VM, so they run only when they are named, as `make test-host` does.
 collect_ignore = ["host"]

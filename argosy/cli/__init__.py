@@ -14,7 +14,7 @@ def main() -> None:
     """Run the `argosy` console script."""
     import gc
 
-    from argosy.base import lazy_dataclasses
+    from argosy._base import lazy_dataclasses
 
     # A command spends most of its time importing modules, which creates no garbage worth collecting, even at exit.
     gc.set_threshold(NEW_OBJECTS)

@@ -17,8 +17,8 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from argosy.base import well_known
-from argosy.base.errors import UserError
+from argosy._base import well_known
+from argosy._base.errors import UserError
 from argosy.cli import ctrl_c
 from argosy.cli.help_layout import ALIASES, GroupedCommands
 from argosy.cli.options import format_error, program_name, version_line
@@ -165,7 +165,7 @@ def run() -> None:
     try:
         build_app(commands_to_load(sys.argv[1:]))(prog_name=program)
     except ModuleNotFoundError as error:
-        from argosy.base import optional_dependencies
+        from argosy._base import optional_dependencies
 
         if (error.name or "").partition(".")[0] not in optional_dependencies.CLUSTER_MODULES:
             raise

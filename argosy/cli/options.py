@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
-from argosy.base.errors import describe_error
-from argosy.base.terminal import sanitize_text
-from argosy.base.well_known import CLUSTER_NAME_ENV_VAR, KUBECONFIG_ENV_VAR
+from argosy._base.errors import describe_error
+from argosy._base.terminal import sanitize_text
+from argosy._base.well_known import CLUSTER_NAME_ENV_VAR, KUBECONFIG_ENV_VAR
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
@@ -143,7 +143,7 @@ def version_line() -> str:
     """Return the line that `argosy --version` prints."""
     from importlib.metadata import version
 
-    from argosy.base.well_known import KUBERNETES_VERSION
+    from argosy._base.well_known import KUBERNETES_VERSION
 
     return f"argosy {version('argosy')}, with the API of Kubernetes {KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}"
 
@@ -157,7 +157,7 @@ def is_json_output(output: str) -> bool:
 
 def parse_duration_flag(text: str, flag: str) -> float:
     """Parse a duration such as 1m30s into seconds. Raises ValueError that names the flag."""
-    from argosy.objects import durations
+    from argosy._kube.objects import durations
 
     try:
         return durations.parse_duration(text, signed=True)

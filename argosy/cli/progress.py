@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from argosy.host import RealClock
+from argosy._base.host import RealClock
 
 
 class Progress:

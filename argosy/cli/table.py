@@ -7,7 +7,7 @@ import shutil
 import sys
 from collections.abc import Sequence
 
-from argosy.base.terminal import escape_controls
+from argosy._base.terminal import escape_controls
 
 GREEN, YELLOW, RED = 32, 33, 31
 STATE_COLOURS = {

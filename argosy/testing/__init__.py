@@ -13,7 +13,7 @@ adds hollow nodes, which only simulate containers.
 
 import sys as _sys
 
-from argosy.base import lazy_names as _lazy_names
+from argosy._base import lazy_names as _lazy_names
 
 TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:

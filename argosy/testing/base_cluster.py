@@ -8,16 +8,16 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
 from argosy.testing.commands import COMMAND_TIMEOUT_S
 from argosy.testing.failures import CommandFailed, NoContainers, WaitTimeout, should_hide_traceback
 from argosy.testing.steps import record_as_step
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.host import Clock
-    from argosy.objects.types import JsonObject
+    from argosy._base.host import Clock
+    from argosy._kube.objects.types import JsonObject
+    from argosy._sdk.client import Client
     from argosy.testing.kubectl_delete import DeletedObject
     from argosy.testing.kubectl_get import GetQuery, WatchPoint
 

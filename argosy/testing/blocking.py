@@ -11,10 +11,10 @@ import threading
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from argosy.sdk.loop_thread import LoopThread
+from argosy._sdk.blocking.loop_thread import LoopThread
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
 
 T = TypeVar("T")
 

@@ -22,10 +22,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn, TypeVar
 
 import pytest
 
-from argosy.base import well_known
-from argosy.base.errors import UserError
-from argosy.host import RealClock
-from argosy.objects.errors import ApiError
+from argosy._base import well_known
+from argosy._base.errors import UserError
+from argosy._base.host import RealClock
+from argosy._kube.objects.errors import ApiError
 from argosy.testing import leftovers, service_accounts
 from argosy.testing.base_cluster import BaseCluster, format_like_kubectl
 from argosy.testing.blocking import BlockingClient
@@ -34,11 +34,11 @@ from argosy.testing.failures import CommandFailed, NoContainers, should_hide_tra
 from argosy.testing.steps import record_as_step
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.deploy.chaos.api import Chaos
-    from argosy.deploy.chaos.fault_objects import FaultObjects
-    from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
-    from argosy.objects.types import JsonObject
+    from argosy._faults.api import Chaos
+    from argosy._kube.objects.types import JsonObject
+    from argosy._sdk.client import Client
+    from argosy.deploy.faults.fault_objects import FaultObjects
+    from argosy.deploy.faults.injected_api_fault import InjectedApiFault
 
 T = TypeVar("T")
 Word = str | os.PathLike[str]
@@ -353,7 +353,7 @@ class Cluster(BaseCluster):
 
     def client(self) -> Client:
         """Return a new asyncio `Client` with administrator rights. Use it in one event loop and close it."""
-        from argosy.client import Client
+        from argosy._sdk.client import Client
 
         return Client.from_cluster(self.name)
 
@@ -471,7 +471,7 @@ class Cluster(BaseCluster):
 
         Faults that are still active when the test ends are healed. An API-only cluster supports only `chaos.api`.
         """
-        from argosy.deploy.chaos.api import Chaos
+        from argosy._faults.api import Chaos
 
         used[self.name] = self
         harmed.add(self.name)
@@ -483,7 +483,7 @@ class Cluster(BaseCluster):
 
     def _fault_objects(self) -> FaultObjects | None:
         """Return a client for the fault objects, or None if the test has stopped or removed the cluster."""
-        from argosy.deploy.chaos.fault_objects import FaultObjects
+        from argosy.deploy.faults.fault_objects import FaultObjects
 
         return FaultObjects.of_cluster(self.name) if well_known.api_sockets(self.name) else None
 
@@ -503,9 +503,9 @@ class Cluster(BaseCluster):
         self.argosy("export logs", str(directory), timeout_s=timeout_s)
 
     def _read_recording(self, since_s: float, title: str, extra_lines: Sequence[JsonObject]) -> list[JsonObject]:
+        from argosy._diagnosis.recording.file_format import RecordingError
         from argosy.deploy.lifecycle import recording
         from argosy.deploy.spec.layout import Layout
-        from argosy.recording.file_format import RecordingError
 
         if not recording.is_recording(layout := Layout(self.name)):
             raise RecordingError("recording was not enabled")

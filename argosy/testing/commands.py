@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, Self
 
-from argosy.host import RealClock
+from argosy._base.host import RealClock
 from argosy.testing.failures import CommandFailed, should_hide_traceback
 
 COMMAND_TIMEOUT_S: Final = 120.0
@@ -108,7 +108,7 @@ class Spawned:
     def _has_exited(self) -> bool:
         """Return whether the program has exited. It is not reaped, so that its process group's ID stays reserved."""
         if not hasattr(os, "waitid"):  # On macOS, it needs Python 3.13.
-            from argosy.base import portable_processes
+            from argosy._base import portable_processes
 
             return portable_processes.read_start_ticks(self.process.pid) == 0
         try:
@@ -152,7 +152,7 @@ class Spawned:
 
     def save_output(self, file: Path) -> None:
         """Write what the program has printed to a private file, without credentials."""
-        from argosy.recording import log_files, private_files
+        from argosy._diagnosis.recording import log_files, private_files
 
         # Reading the descriptor itself would move the offset at which the program writes.
         fd = self._output.fileno()
@@ -184,8 +184,8 @@ class Spawned:
 
     def summary(self) -> str:
         """Describe the program's state and its last lines of output, for a failure report."""
-        from argosy.recording.exits import describe_exit_code
-        from argosy.why.explanation import sanitize_line
+        from argosy._diagnosis.recording.exits import describe_exit_code
+        from argosy._diagnosis.why.explanation import sanitize_line
 
         code = self.process.poll()
         if code is None:

@@ -8,12 +8,12 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy.base import well_known
-from argosy.client import Client
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
+from argosy._base import well_known
+from argosy._diagnosis.why import Explanation, live
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.testing import kubectl_get
-from argosy.why import Explanation, live
 
 MAX_DIAGNOSES_SHOWN: Final = 5
 MAX_OBJECTS_DIAGNOSED: Final = 20

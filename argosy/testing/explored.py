@@ -1,7 +1,7 @@
 """Runs one test as the scenario of an exploration's run, in a pytest process that the run has started.
 
 The `cluster` fixture is then the run's cluster, and the run starts what the test spawns, so that it can crash and
-restart it. `argosy.explore.run.test_link` is the other side.
+restart it. `argosy._faults.explore.run.test_link` is the other side.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from argosy.testing.failures import CommandFailed, should_hide_traceback
 if TYPE_CHECKING:
     import subprocess
 
-    from argosy.client import Client
+    from argosy._sdk.client import Client
 
 T = TypeVar("T")
 MAX_FAILURE_CHARS: Final = 4000
@@ -82,7 +82,7 @@ class ExploredCluster(Cluster):
 
     def client(self) -> Client:
         """Return a new asyncio client for the private cluster that `--argosy-explore` started for this test."""
-        from argosy.client import Client
+        from argosy._sdk.client import Client
 
         return Client.from_kubeconfig(str(self.kubeconfig))
 

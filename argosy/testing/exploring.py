@@ -11,18 +11,18 @@ from typing import Final
 
 import pytest
 
-from argosy.base.errors import UserError, describe_error
-from argosy.base.verdict import Doubt, Verdict
+from argosy._base.errors import UserError, describe_error
+from argosy._base.verdict import Doubt, Verdict
+from argosy._faults.explore import explorer, html_report
+from argosy._faults.explore.core.coverage import parse_coverage, parse_shard
+from argosy._faults.explore.core.identity import parse_ids
+from argosy._faults.explore.core.points import Point, parse_point
+from argosy._faults.explore.core.report import format_report, format_summary
+from argosy._faults.explore.progress import TerminalProgress
+from argosy._faults.explore.settings import Action, Settings
+from argosy._kube.objects.durations import parse_duration
 from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
-from argosy.explore import explorer, html_report
-from argosy.explore.core.coverage import parse_coverage, parse_shard
-from argosy.explore.core.identity import parse_ids
-from argosy.explore.core.points import Point, parse_point
-from argosy.explore.core.report import format_report, format_summary
-from argosy.explore.progress import TerminalProgress
-from argosy.explore.settings import Action, Settings
-from argosy.objects.durations import parse_duration
 from argosy.testing import clusters, results
 from argosy.testing.options import PluginOptions
 

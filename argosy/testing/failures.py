@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
 
 
 class CommandFailed(AssertionError):

@@ -13,9 +13,9 @@ from typing import Final
 
 import pytest
 
-from argosy.base import optional_dependencies, well_known
-from argosy.base.errors import UserError
-from argosy.host import RealClock
+from argosy._base import optional_dependencies, well_known
+from argosy._base.errors import UserError
+from argosy._base.host import RealClock
 from argosy.testing import leftovers
 from argosy.testing.clusters import Cluster, Word, build_up_flags
 from argosy.testing.failures import CommandFailed, should_hide_traceback

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Final
 
 import orjson
 
-from argosy.base.well_known import LAST_APPLIED_ANNOTATION
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
+from argosy._base.well_known import LAST_APPLIED_ANNOTATION
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
 
 FIELD_MANAGER: Final = "kubectl-client-side-apply"
 DEFAULT_NAMESPACE: Final = "default"
@@ -34,7 +34,7 @@ async def create_builtin_objects(client: Client, objects: Sequence[JsonObject]) 
 
 async def _create(client: Client, obj: JsonObject) -> bool:
     """Create one object. Return False if it is not of a built-in kind or has no name."""
-    from argosy.kinds import KINDS
+    from argosy._kube.kinds import KINDS
 
     group, _, version = str(obj.get("apiVersion", "")).rpartition("/")
     kind = KINDS.get_by_kind(group, str(obj.get("kind", "")))

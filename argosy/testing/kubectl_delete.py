@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
-from argosy.objects import errors, meta
+from argosy._base.well_known import SKIP_DELETION_DELAY_ANNOTATION
+from argosy._kube.objects import errors, meta
 from argosy.testing import kubectl_get
 from argosy.testing.kubectl_get import GetQuery, ResourceTarget
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.sdk.resource import Resource
+    from argosy._sdk.client import Client
+    from argosy._sdk.resource import Resource
 
 NOW_GRACE_PERIOD_S: Final = 1
 """The grace period of `--now`."""

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from argosy.base.well_known import DEFAULT_CONTAINER_ANNOTATION
-from argosy.objects import meta
+from argosy._base.well_known import DEFAULT_CONTAINER_ANNOTATION
+from argosy._kube.objects import meta
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.sdk.pods import ExecResult
+    from argosy._sdk.client import Client
+    from argosy._sdk.pods import ExecResult
 
 _FLAGS: Final = {"-n": "namespace", "--namespace": "namespace", "-c": "container", "--container": "container"}
 _PODS: Final = ("", "po", "pod", "pods")

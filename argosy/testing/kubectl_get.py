@@ -14,15 +14,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from argosy import discovery
-from argosy.objects import durations, errors, field_selectors, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.results import EventType
+from argosy._kube.objects import durations, errors, field_selectors, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk import discovery
+from argosy._sdk.results import EventType
 from argosy.testing.failures import CommandFailed
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.sdk.resource import Resource
+    from argosy._sdk.client import Client
+    from argosy._sdk.resource import Resource
 
 MAX_WATCHES: Final = 8
 """The maximum number of watches that `wait_for_change` opens. Further origins are treated as unchanged."""
@@ -181,7 +181,7 @@ async def run_query(client: Client, query: GetQuery) -> GetResult:
 
 async def resolve_resource(client: Client, type_: str) -> tuple[Resource, bool]:
     """Return a type's handle and whether it is namespaced. Only types that are not built in need discovery."""
-    from argosy.kinds import KINDS
+    from argosy._kube.kinds import KINDS
 
     version = ""
     if match := _OF_A_VERSION.fullmatch(type_):

@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk import json_paths
-from argosy.sdk import watch as following
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk import json_paths
+from argosy._sdk import watch as following
 from argosy.testing import kubectl_get
 
 QueryReader = Callable[[kubectl_get.GetQuery], JsonObject]

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final
 
 import pytest
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
     from argosy.testing.clusters import Cluster
 
 MARKER: Final = "faults_may_lapse"
@@ -46,14 +46,14 @@ def _read_node_lapses(cluster: str, since_s: float) -> list[str]:
 
     if not os.path.isdir((layout := Layout(cluster)).chaos_dir):
         return []
-    from argosy.deploy.chaos.lapses import read_notices
+    from argosy.deploy.faults.lapses import read_notices
 
     return [notice.text for notice in read_notices(layout) if notice.is_lapse and notice.at_s >= since_s]
 
 
 def _read_events(cluster: Cluster, since_s: float) -> list[str]:
-    from argosy.objects.chaos.lapses import EVENT_REASON
-    from argosy.objects.times import parse_rfc3339
+    from argosy._kube.objects.chaos.lapses import EVENT_REASON
+    from argosy._kube.objects.times import parse_rfc3339
 
     async def read(client: Client) -> list[str]:
         fields = f"reason={EVENT_REASON},involvedObject.kind=PodFault"

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.base import well_known
-from argosy.host import RealClock, RealRng
+from argosy._base import well_known
+from argosy._base.host import RealClock, RealRng
 from argosy.testing.commands import run
 
 LOG_RETENTION_S: Final = 24 * 3600.0

@@ -10,8 +10,8 @@ from typing import Final
 
 import pytest
 
-from argosy import versions
-from argosy.base.well_known import EXPLORE_SOCKET_ENV_VAR
+from argosy._base.well_known import EXPLORE_SOCKET_ENV_VAR
+from argosy._kube import versions
 
 _CHOICES: Final = {
     "cluster": (

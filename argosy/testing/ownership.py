@@ -16,8 +16,8 @@ from typing import Final
 
 import pytest
 
-from argosy.base.errors import UserError
-from argosy.host import RealClock
+from argosy._base.errors import UserError
+from argosy._base.host import RealClock
 from argosy.testing import clusters
 from argosy.testing.clusters import Cluster
 from argosy.testing.failures import should_hide_traceback
@@ -117,8 +117,8 @@ def heal_after(item: pytest.Item, begun_s: float) -> None:
         _heal_noting_misses(clusters.harmed_containers.popitem()[1])
     api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
     while clusters.harmed:
-        from argosy.deploy.chaos.api import Chaos
-        from argosy.deploy.chaos.pods import probe
+        from argosy._faults.api import Chaos
+        from argosy.deploy.faults.pods import probe
         from argosy.deploy.spec.layout import Layout
 
         while probe.running:
@@ -135,7 +135,7 @@ def heal_after(item: pytest.Item, begun_s: float) -> None:
     misses, clusters.misses[:] = "\n".join(clusters.misses), []
     check_lapses(item, clusters_of(item), healed, begun_s)
     if misses and item.stash.get(_HAS_NOT_PASSED, False):  # The test's own error probably kept the traffic away.
-        from argosy.deploy.chaos.fault import NoHitsWarning
+        from argosy.deploy.faults.fault import NoHitsWarning
 
         warnings.warn(misses, NoHitsWarning, stacklevel=1)
     elif misses:
@@ -143,7 +143,7 @@ def heal_after(item: pytest.Item, begun_s: float) -> None:
 
 
 def _heal_noting_misses(heal: Callable[[], None]) -> None:
-    from argosy.deploy.chaos.fault import FaultNeverFired
+    from argosy.deploy.faults.fault import FaultNeverFired
 
     try:
         heal()

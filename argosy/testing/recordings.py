@@ -12,8 +12,8 @@ from typing import Final
 
 import pytest
 
-from argosy.host import RealClock
-from argosy.objects.types import JsonObject
+from argosy._base.host import RealClock
+from argosy._kube.objects.types import JsonObject
 from argosy.testing import results, steps
 from argosy.testing.clusters import Cluster
 
@@ -57,8 +57,8 @@ class TestRecording:
                 yield f"Open the recording in a browser: {directory / name}.html"
 
     def _write(self, stem: Path, cluster: Cluster, extra_lines: list[JsonObject]) -> str:
-        from argosy.recording import file
-        from argosy.ui import page
+        from argosy._diagnosis.recording import file
+        from argosy._diagnosis.ui import page
 
         lines = cluster._read_recording(self._begun_s, self._item.nodeid, extra_lines)
         with results.open_test_directory(stem.parent):

@@ -10,9 +10,9 @@ from typing import Any, Final
 
 import pytest
 
-from argosy.base import optional_dependencies, well_known
-from argosy.host import RealClock
-from argosy.objects.errors import ApiError
+from argosy._base import optional_dependencies, well_known
+from argosy._base.host import RealClock
+from argosy._kube.objects.errors import ApiError
 from argosy.testing import clusters, leftovers, options, results
 from argosy.testing.base_cluster import BaseCluster
 from argosy.testing.clusters import Cluster
@@ -256,7 +256,7 @@ class ReportRedactor:
     def pytest_warning_recorded(self, warning_message: warnings.WarningMessage, nodeid: str) -> None:
         """Redact a warning before the terminal's summary quotes it."""
         if BaseCluster._has_instances:
-            from argosy.recording.text_redaction import redact_text
+            from argosy._diagnosis.recording.text_redaction import redact_text
 
             for cluster in list(clusters.attached) if nodeid != self._last_warned else ():
                 cluster._load_secret_values()
@@ -276,7 +276,7 @@ def _redact_report(report: pytest.TestReport) -> None:
 
 def _redact(value: Any) -> Any:
     """Redact the strings in a tree of pytest's `TerminalRepr` objects, for which it has no public types."""
-    from argosy.recording.text_redaction import redact_text
+    from argosy._diagnosis.recording.text_redaction import redact_text
 
     if isinstance(value, str):
         return redact_text(value)
@@ -293,8 +293,8 @@ def _redact(value: Any) -> Any:
 
 def _redact_lines(lines: list[str], *, is_source: bool) -> list[str]:
     """Redact lines as one text. In source code only values are replaced, because `token = f()` is no credential."""
-    from argosy.recording import secret_values
-    from argosy.recording.text_redaction import redact_text
+    from argosy._diagnosis.recording import secret_values
+    from argosy._diagnosis.recording.text_redaction import redact_text
 
     start = next((at for at, line in enumerate(lines) if line.startswith("E ")), len(lines)) if is_source else 0
     rest = redact_text("\n".join(lines[start:])).split("\n") if lines[start:] else []

@@ -15,7 +15,7 @@ from typing import Final
 
 import pytest
 
-from argosy.files import mounts
+from argosy._base.files import mounts
 from argosy.testing.clusters import Cluster
 
 MARKER_FILE: Final = ".argosy"
@@ -59,7 +59,7 @@ def open_test_directory(directory: Path) -> Iterator[None]:
     The directory gets a marker file, which shows that the plugin may delete it later. Under sudo, its owner is
     changed to the invoking user when the block ends. Raises OSError on failure.
     """
-    from argosy.recording import private_files
+    from argosy._diagnosis.recording import private_files
 
     is_first = not directory.parent.exists()
     private_files.make_private_directory(directory)
@@ -77,8 +77,8 @@ def open_test_directory(directory: Path) -> Iterator[None]:
 
 def save_report_and_logs(directory: Path, report: str, clusters: Sequence[Cluster]) -> None:
     """Save a report and logs, adding to those of earlier test phases. Raises OSError or CommandFailed on failure."""
-    from argosy.recording import private_files
-    from argosy.recording.text_redaction import redact_text
+    from argosy._diagnosis.recording import private_files
+    from argosy._diagnosis.recording.text_redaction import redact_text
 
     with open_test_directory(directory):
         with open(directory / "report.txt", "ab", opener=private_files.private_opener) as file:

@@ -7,11 +7,11 @@ import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
 from argosy.testing.failures import CommandFailed, should_hide_traceback
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
     from argosy.testing.base_cluster import BaseCluster
 
 TOKEN_LIFETIME_S: Final = 24 * 3600
@@ -20,7 +20,7 @@ __tracebackhide__ = should_hide_traceback
 
 def kubeconfig_for(cluster: BaseCluster, original: Path, account: str) -> str:
     """Return the path of a new kubeconfig for `NAMESPACE/NAME`. Raises CommandFailed if there is no such account."""
-    from argosy.deploy.chaos.api_fault_options import parse_service_account
+    from argosy.deploy.faults.api_fault_options import parse_service_account
 
     namespace, name = parse_service_account(account)
     try:
@@ -45,7 +45,7 @@ async def _request_token(client: Client, namespace: str, name: str) -> str:
 
 def _write_kubeconfig(original: Path, namespace: str, name: str, token: str) -> str:
     """Write a private kubeconfig next to `original` with its server but only the token, and return its path."""
-    from argosy import yaml_io
+    from argosy._base import yaml_io
 
     config = yaml_io.load_kubeconfig(original.read_bytes())
     context = next(item for item in config["contexts"] if item["name"] == config["current-context"])

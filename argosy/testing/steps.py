@@ -10,9 +10,9 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Concatenate, Final, NamedTuple, ParamSpec, TypeVar
 
-from argosy.base.errors import describe_error
-from argosy.host import RealClock
-from argosy.objects.types import JsonObject
+from argosy._base.errors import describe_error
+from argosy._base.host import RealClock
+from argosy._kube.objects.types import JsonObject
 from argosy.testing.failures import should_hide_traceback
 
 P = ParamSpec("P")

@@ -6,16 +6,16 @@ import asyncio
 import signal
 from collections.abc import Callable, Coroutine
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import real_host
+from argosy._base.tasks import background
+from argosy._servers.daemon import event_loop, process_memory
+from argosy._servers.daemon import flags as configuration
+from argosy._wire.http2.network import Http2Network
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import start as _edge  # noqa: F401  # as above
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.request import User
-from argosy.daemon import event_loop, process_memory
-from argosy.daemon import flags as configuration
-from argosy.host import real_host
-from argosy.tasks import background
-from argosy.wire.http2.network import Http2Network
 
 log = logs.get("apiserver")
 CompanionTask = Callable[[ApiServer], Coroutine[object, object, None]]

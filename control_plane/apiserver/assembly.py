@@ -6,8 +6,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from argosy import versions
-from argosy.base.optional_dependencies import require_tracing_extra
+from argosy._base.host import Host
+from argosy._base.optional_dependencies import require_tracing_extra
+from argosy._kube import versions
+from argosy._kube.kinds.kind import Kind
+from argosy._servers.daemon.counted_http import InstrumentedHttpClient
+from argosy._wire.http_pool import PooledHttpClient
+from argosy._wire.rpc import Network, Tls
 from argosy.control_plane.apiserver.access.audit import auditor as auditors
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
 from argosy.control_plane.apiserver.access.auth import modes, static_tokens
@@ -60,15 +65,10 @@ from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSynce
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.daemon.counted_http import InstrumentedHttpClient
-from argosy.host import Host
-from argosy.kinds.kind import Kind
-from argosy.wire.http_pool import PooledHttpClient
-from argosy.wire.rpc import Network, Tls
 
 if TYPE_CHECKING:
+    from argosy._servers.daemon.tracing import Tracer
     from argosy.control_plane.apiserver.access.auth.external_signer import ExternalSigner
-    from argosy.daemon.tracing import Tracer
 
 EVENTS_KEY_PREFIX = REGISTRY_PREFIX + "events/"
 
@@ -181,8 +181,8 @@ def _tracer(config: Config, host: Host, network: Network) -> Tracer | None:
     if not versions.is_enabled("APIServerTracing"):
         raise ValueError("--tracing-config-file requires the feature gate APIServerTracing; enable it")
     require_tracing_extra()
-    from argosy.config_file.tracing import read_file
-    from argosy.daemon.tracing import Tracer
+    from argosy._base.config_file.tracing import read_file
+    from argosy._servers.daemon.tracing import Tracer
 
     resource = {"service.name": "apiserver", "service.instance.id": server_id(config)}
     return Tracer(read_file(config.tracing_config_file), host, network, resource)

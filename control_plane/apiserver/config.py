@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.daemon.flags import choice_parser, option, parse_seconds
+from argosy._servers.daemon.flags import choice_parser, option, parse_seconds
 
 
 def _parse_max_token_expiration(text: str) -> float:

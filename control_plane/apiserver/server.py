@@ -11,8 +11,20 @@ import contextlib
 from collections.abc import Awaitable, Iterable
 from typing import TYPE_CHECKING, Final
 
-from argosy import kinds as argosy_kinds
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._diagnosis.recording import control_socket
+from argosy._diagnosis.recording.part import PartWriter
+from argosy._kube import kinds as argosy_kinds
+from argosy._kube.kinds.admission.admission_rules import GROUP
+from argosy._kube.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
+from argosy._kube.kinds.chaos import FAULT_KINDS
+from argosy._kube.kinds.flowcontrol import flow_defaults
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.http_pool import PooledHttpClient
+from argosy._wire.rpc import Methods, Network, Server, Tls
 from argosy.control_plane.apiserver import assembly
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.background.aggregation.manager import AggregationManager
@@ -28,18 +40,6 @@ from argosy.control_plane.apiserver.pipeline.faults.injector import FaultInjecto
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.storage import compactor
 from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
-from argosy.host import Host
-from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
-from argosy.kinds.chaos import FAULT_KINDS
-from argosy.kinds.flowcontrol import flow_defaults
-from argosy.kinds.kind import Kind
-from argosy.objects.errors import ApiError
-from argosy.recording import control_socket
-from argosy.recording.part import PartWriter
-from argosy.tasks import background
-from argosy.wire.http_pool import PooledHttpClient
-from argosy.wire.rpc import Methods, Network, Server, Tls
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.edges.rest.app import RestServer

@@ -7,17 +7,17 @@ import dataclasses
 import socket
 import sys
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Host, real_host
+from argosy._sdk.client import Client
+from argosy._servers.daemon import event_loop, flags, process_memory
+from argosy._servers.daemon.entry import build_client, run_until_signal
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Tls
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
 from argosy.control_plane.autoscaler.nodes.provider import PricingModel
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.daemon import event_loop, flags, process_memory
-from argosy.daemon.entry import build_client, run_until_signal
-from argosy.host import Host, real_host
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
 
 
 def main() -> int:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from argosy._servers.daemon.flags import option
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
-from argosy.daemon.flags import option
 
 
 @dataclass(frozen=True)

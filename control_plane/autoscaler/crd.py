@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 
 def build_printer_column(name: str, path: str, kind: str = "string", priority: int = 0) -> JsonObject:

@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from argosy.client import Client
+from argosy._base.host import Host
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.controller import Context, Controller, run_controllers
+from argosy._sdk.controllers.election import LeaderElector, LeaseConfig
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT_CRD
@@ -29,9 +32,6 @@ from argosy.control_plane.autoscaler.vertical.admission_controller import Admiss
 from argosy.control_plane.autoscaler.vertical.recommender import Recommender
 from argosy.control_plane.autoscaler.vertical.updater import Updater
 from argosy.control_plane.autoscaler.vertical.vpa_validation import review_vpa
-from argosy.controller import Context, Controller, run_controllers
-from argosy.election import LeaderElector, LeaseConfig
-from argosy.host import Host
 
 LEASE_NAME = "argosy-autoscaler"
 

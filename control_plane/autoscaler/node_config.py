@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.daemon.flags import option, parse_seconds
+from argosy._servers.daemon.flags import option, parse_seconds
 
 EXPANDERS: Final = ("random", "most-pods", "least-waste", "least-nodes", "priority", "price")
 _FRACTION_FLAGS: Final = (

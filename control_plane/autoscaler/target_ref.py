@@ -5,12 +5,12 @@ Upstream's HPA and VPA call `RESTMappings` with a group and kind, so a reference
 
 from __future__ import annotations
 
-from argosy.client import Client
-from argosy.discovery import discover_all_versions, index_by_kind
-from argosy.kinds import KINDS
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
+from argosy._kube.kinds import KINDS
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.discovery import discover_all_versions, index_by_kind
+from argosy._sdk.resource import Resource
 
 
 class TargetLookupError(Exception):

@@ -7,16 +7,17 @@ import socket
 import sys
 from collections.abc import Iterator
 
-from argosy import logs, work_queue
+from argosy._base import logs
+from argosy._base.host import Host, real_host
+from argosy._sdk.controllers import work_queue
+from argosy._servers.daemon import event_loop, flags, process_memory
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._servers.daemon.component_server import ComponentServer
+from argosy._servers.daemon.entry import build_client, run_together, run_until_signal
+from argosy._wire.metrics.exposition import MetricLines
 from argosy.control_plane.controllers.base import MetricsProvider
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.manager import ControllerManager, select_controllers
-from argosy.daemon import event_loop, flags, process_memory
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.component_server import ComponentServer
-from argosy.daemon.entry import build_client, run_together, run_until_signal
-from argosy.daemon.exposition import MetricLines
-from argosy.host import Host, real_host
 
 
 def main() -> int:

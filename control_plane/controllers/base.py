@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Protocol, runtime_checkable
 
-from argosy import controller
-from argosy.control_plane.controllers.config import Config
-from argosy.controller import (
+from argosy._sdk.controllers import controller
+from argosy._sdk.controllers.controller import (
     CONTROLLER_INDEX,
     LABEL_INDEX,
     NODE_INDEX,
@@ -19,7 +18,8 @@ from argosy.controller import (
     by_node,
     by_orphanhood,
 )
-from argosy.daemon.exposition import MetricLines
+from argosy._wire.metrics.exposition import MetricLines
+from argosy.control_plane.controllers.config import Config
 
 __all__ = (
     "CONTROLLER_INDEX",

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 from dataclasses import dataclass
 
-from argosy.daemon.flags import option
-from argosy.objects import load_balancer
+from argosy._kube.objects import load_balancer
+from argosy._servers.daemon.flags import option
 
 DEFAULT_DISCOVERY_PERIOD_S = 10.0
 UPSTREAM_DISCOVERY_PERIOD_S = 30.0

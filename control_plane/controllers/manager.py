@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from argosy import versions
-from argosy.client import Client
+from argosy._base.host import Host
+from argosy._kube import versions
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.controller import run_controllers
+from argosy._sdk.controllers.election import LeaderElector, LeaseConfig
 from argosy.control_plane.controllers.all import ALL_CONTROLLERS, CONTROLLER_GATES, controllers_with_snapshots
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.config import Config
-from argosy.controller import run_controllers
-from argosy.election import LeaderElector, LeaseConfig
-from argosy.host import Host
 
 LEASE_NAME = "kube-controller-manager"
 

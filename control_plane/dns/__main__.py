@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import real_host
+from argosy._servers.daemon import event_loop
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._servers.daemon.entry import build_client, run_together, run_until_signal
+from argosy._servers.daemon.flags import parse
 from argosy.control_plane.dns.config import Config
 from argosy.control_plane.dns.heartbeat import Heartbeat
 from argosy.control_plane.dns.metrics_endpoint import build_metrics_servers
 from argosy.control_plane.dns.server import DnsServer
-from argosy.daemon import event_loop
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.entry import build_client, run_together, run_until_signal
-from argosy.daemon.flags import parse
-from argosy.host import real_host
 
 
 async def main(config: Config) -> None:

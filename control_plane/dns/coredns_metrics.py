@@ -12,15 +12,15 @@ from collections.abc import Callable
 from functools import cache
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.exposition import MetricLines, render_family, render_histogram
+from argosy._wire.metrics.histogram import Histogram
 from argosy.control_plane.dns.exchange import QueryContext
 from argosy.control_plane.dns.wire import response_code
-from argosy.daemon.exposition import MetricLines, render_family, render_histogram
-from argosy.host import Clock
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.wire.histogram import Histogram
 
 LATENCY_BUCKETS_S: Final = tuple(0.00025 * 2.0**step for step in range(16))
 SIZE_BUCKETS_BYTES: Final = (0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16000, 32000, 48000, 64000)

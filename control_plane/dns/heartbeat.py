@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy import logs
-from argosy.client import Client
-from argosy.host import Clock
-from argosy.objects.endpoint_slice import DNS_LEASE_NAME
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339_micro
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects.endpoint_slice import DNS_LEASE_NAME
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._sdk.client import Client
 
 log = logs.get("dns.heartbeat")
 

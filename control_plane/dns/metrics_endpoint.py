@@ -6,10 +6,10 @@ pod, and on a host network those ports are often taken.
 
 from __future__ import annotations
 
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._wire.metrics.exposition import CONTENT_TYPE, process_metrics, render_body
+from argosy._wire.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.control_plane.dns.server import DnsServer
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.exposition import CONTENT_TYPE, process_metrics, render_body
-from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 
 
 def build_metrics_servers(address: str, dns: DnsServer, calls: ApiCallMetrics) -> list[StatusServer]:

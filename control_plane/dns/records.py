@@ -14,11 +14,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from argosy.base.ip_families import is_ip_address
+from argosy._base.ip_families import is_ip_address
+from argosy._kube.objects.endpoint_slice import is_ready
+from argosy._kube.objects.names import normalize_legacy_ip
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.dns import names
-from argosy.objects.endpoint_slice import is_ready
-from argosy.objects.names import normalize_legacy_ip
-from argosy.objects.types import JsonObject
 
 RecordType = Literal["A", "AAAA", "CNAME", "SRV", "PTR", "NS"]
 

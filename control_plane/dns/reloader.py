@@ -6,15 +6,15 @@ import asyncio
 import contextlib
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.control_plane.dns.corefile.syntax import CorefileError
 from argosy.control_plane.dns.plugins.base import PluginEnvironment
 from argosy.control_plane.dns.plugins.chains import PluginChains
-from argosy.events import EventRecorder
-from argosy.informer import Informer
-from argosy.objects.types import JsonObject
 
 log = logs.get("dns.reloader")
 

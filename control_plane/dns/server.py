@@ -11,8 +11,14 @@ from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import service_key
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.dns import records, wire
 from argosy.control_plane.dns.config import Config
 from argosy.control_plane.dns.coredns_metrics import DnsMetrics
@@ -22,12 +28,6 @@ from argosy.control_plane.dns.reloader import CorefileReloader
 from argosy.control_plane.dns.service_addresses import SERVICE_INDEX, ClusterIpResolver
 from argosy.control_plane.dns.upstream import UpstreamClient, UpstreamServer, parse_server
 from argosy.control_plane.dns.zone import MAX_CNAME_DEPTH, ClusterZone
-from argosy.host import Host
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import service_key
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("dns.server")
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import index_by_service, is_ready
+from argosy._kube.objects.names import normalize_legacy_ip
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.lookup.service_lookup import index_by_cluster_ip
 from argosy.control_plane.dns.upstream import UpstreamServer
-from argosy.informer import Informer
-from argosy.lookup.service_lookup import index_by_cluster_ip
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import index_by_service, is_ready
-from argosy.objects.names import normalize_legacy_ip
 
 SERVICE_INDEX: Final = "service"
 CLUSTER_IP_INDEX: Final = "address"

@@ -13,9 +13,9 @@ from collections.abc import Callable, Collection, Sequence
 from functools import cache
 from typing import Final, NamedTuple, cast
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
 from argosy.control_plane.dns import wire
-from argosy.host import Host
 
 log = logs.get("dns.upstream")
 

@@ -25,6 +25,7 @@ from dns.rdtypes.ANY.PTR import PTR
 from dns.rdtypes.ANY.SOA import SOA
 from dns.rdtypes.IN.SRV import SRV
 
+from argosy._base.host import Rng
 from argosy.control_plane.dns import names
 from argosy.control_plane.dns.message import (
     FLAG_AA,
@@ -39,7 +40,6 @@ from argosy.control_plane.dns.message import (
 )
 from argosy.control_plane.dns.records import Record
 from argosy.control_plane.dns.zone import ClusterZone, LookupOutcome, LookupResult
-from argosy.host import Rng
 
 DEFAULT_TTL_S: Final = 5
 DNS_VERSION_TTL_S: Final = 28_800

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import real_host
+from argosy._kube.kinds.networking.ingress_ownership import FIELD_MANAGER
+from argosy._servers.daemon import event_loop
+from argosy._servers.daemon.entry import build_client, run_until_signal
+from argosy._servers.daemon.flags import parse
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.controller import IngressController
 from argosy.control_plane.ingress.nginx_process import NginxProcess
-from argosy.daemon import event_loop
-from argosy.daemon.entry import build_client, run_until_signal
-from argosy.daemon.flags import parse
-from argosy.host import real_host
-from argosy.kinds.networking.ingress_ownership import FIELD_MANAGER
 
 
 async def main(config: Config) -> None:

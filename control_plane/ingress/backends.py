@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import join_host_port
-from argosy.objects import meta
-from argosy.objects.names import normalize_legacy_ip
-from argosy.objects.types import JsonObject
+from argosy._base.ip_families import join_host_port
+from argosy._kube.objects import meta
+from argosy._kube.objects.names import normalize_legacy_ip
+from argosy._kube.objects.types import JsonObject
 
 SERVICE_INDEX: Final = "service"
 """The index of EndpointSlices by Service."""

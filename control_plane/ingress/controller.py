@@ -12,8 +12,17 @@ import functools
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.kinds.networking.ingress_ownership import has_our_status, should_serve_ingress
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import index_by_service
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.election import LeaderElector, LeaseConfig
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.controllers.informer import Informer, InformerFactory
 from argosy.control_plane.ingress import backends, nginx_config, routes, secret_files
 from argosy.control_plane.ingress.backends import SERVICE_INDEX, BackendError
 from argosy.control_plane.ingress.config import Config
@@ -22,15 +31,6 @@ from argosy.control_plane.ingress.nginx_config import NO_EXTRA_CONFIG, ExtraConf
 from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess, get_log_path, read_dns_servers
 from argosy.control_plane.ingress.rejections import RejectionTracker
 from argosy.control_plane.ingress.secret_files import SECRET_FIELD_SELECTOR, SecretFile
-from argosy.election import LeaderElector, LeaseConfig
-from argosy.events import EventRecorder
-from argosy.host import Host
-from argosy.informer import Informer, InformerFactory
-from argosy.kinds.networking.ingress_ownership import has_our_status, should_serve_ingress
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import index_by_service
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("ingress.controller")
 

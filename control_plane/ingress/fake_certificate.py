@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.host import Host
-from argosy.wire import pki
+from argosy._base.host import Host
+from argosy._wire import pki
 
 COMMON_NAME: Final = "Kubernetes Ingress Controller Fake Certificate"
 """The same name as in ingress-nginx, which users search for when their own certificate is not served."""

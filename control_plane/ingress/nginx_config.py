@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import join_host_port
+from argosy._base.ip_families import join_host_port
 from argosy.control_plane.ingress import nginx_location
 from argosy.control_plane.ingress.annotations import affinity, client_certificates, cors, error_pages, external_auth
 from argosy.control_plane.ingress.annotations.external_auth import ExternalAuth

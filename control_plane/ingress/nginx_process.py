@@ -20,7 +20,7 @@ import subprocess
 from collections.abc import Mapping
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.control_plane.ingress.secret_files import CA_FILE, WORKER_READ_FILE_KINDS, SecretFile
 

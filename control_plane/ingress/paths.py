@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from typing import Final
 from urllib.parse import unquote
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress import path_expressions
 from argosy.control_plane.ingress.annotations.options import IngressOptions
 from argosy.control_plane.ingress.annotations.reader import REWRITE_ANNOTATION
-from argosy.objects.types import JsonObject
 
 CAPTURE_REST_SUFFIX: Final = "(/|$)(.*)"
 """A common path suffix that captures the rest as `$2`. Such a path is treated as a prefix, not an expression."""

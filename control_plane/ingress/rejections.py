@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.annotations import access_control
 from argosy.control_plane.ingress.nginx_process import ConfigRejectedError, NginxError, NginxProcess
 from argosy.control_plane.ingress.routes import RoutingTable
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 log = logs.get("ingress.refusals")
 

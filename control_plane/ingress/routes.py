@@ -14,6 +14,8 @@ from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress import paths
 from argosy.control_plane.ingress.annotations import access_control, affinity
 from argosy.control_plane.ingress.annotations.affinity import SessionAffinity
@@ -25,8 +27,6 @@ from argosy.control_plane.ingress.annotations.reader import SecretFileLookup
 from argosy.control_plane.ingress.backends import BackendError
 from argosy.control_plane.ingress.paths import ROOT_MATCH, PathError, PathMatch
 from argosy.control_plane.ingress.secret_files import CERTIFICATE_FILE, SecretFile
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 BLOCKED_BY_OTHER_MESSAGE: Final = "another Ingress requests access control that cannot be enforced"
 ACME_CHALLENGE_PATH: Final = "/.well-known/acme-challenge"

@@ -6,7 +6,7 @@ import base64
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 SECRET_FIELD_SELECTOR: Final = "type!=helm.sh/release.v1,type!=kubernetes.io/service-account-token"  # noqa: S105
 """The field selector for the Secrets to watch. It excludes only these types, which are numerous and large."""

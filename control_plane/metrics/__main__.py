@@ -6,18 +6,18 @@ import asyncio
 import resource
 import sys
 
-from argosy import logs
-from argosy.client import Client
-from argosy.control_plane.aggregated.access import Access
-from argosy.control_plane.aggregated.identity import Trust
-from argosy.control_plane.aggregated.server import AggregatedServer
+from argosy._base import logs
+from argosy._base.host import Host, real_host
+from argosy._sdk.aggregated.access import Access
+from argosy._sdk.aggregated.identity import Trust
+from argosy._sdk.aggregated.server import AggregatedServer
+from argosy._sdk.client import Client
+from argosy._servers.daemon import event_loop, flags, process_memory
+from argosy._servers.daemon.entry import build_client, run_until_signal
+from argosy._wire.http_pool import PooledHttpClient
 from argosy.control_plane.metrics import node_tls
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.server import MetricsServer
-from argosy.daemon import event_loop, flags, process_memory
-from argosy.daemon.entry import build_client, run_until_signal
-from argosy.host import Host, real_host
-from argosy.wire.http_pool import PooledHttpClient
 
 
 def main() -> int:

@@ -1,6 +1,6 @@
 """Routes and serves the requests of metrics.k8s.io, custom.metrics.k8s.io and external.metrics.k8s.io.
 
-The APIs are read-only. `control_plane.aggregated` has already authorised each request.
+The APIs are read-only. `_sdk.aggregated` has already authorised each request.
 """
 
 from __future__ import annotations
@@ -8,8 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, overload
 
-from argosy import versions
-from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersion
+from argosy._kube import versions
+from argosy._kube.kinds.kind import NAME_COLUMN, Column
+from argosy._kube.objects import errors, meta, quantity, selectors
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.aggregated.calls import ApiResource, Call, GroupVersion
 from argosy.control_plane.metrics.adapter.custom_metrics import (
     CUSTOM_METRICS_GROUP,
     EXTERNAL_METRICS_GROUP,
@@ -18,10 +22,6 @@ from argosy.control_plane.metrics.adapter.custom_metrics import (
 )
 from argosy.control_plane.metrics.objects import build_node_metrics, build_pod_metrics
 from argosy.control_plane.metrics.scrape_window import UsageWindow
-from argosy.kinds.kind import NAME_COLUMN, Column
-from argosy.objects import errors, meta, quantity, selectors
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
 
 RESOURCE_METRICS_GROUP: Final = "metrics.k8s.io"
 ObjectLister = Callable[[str], Iterable[JsonObject]]

@@ -6,8 +6,8 @@ import contextlib
 
 import orjson
 
-from argosy.base import component_pods
-from argosy.base.processes import read_stat
+from argosy._base import component_pods
+from argosy._base.processes import read_stat
 from argosy.control_plane.metrics.scrape_window import MetricsPoint, NodeScrape
 
 

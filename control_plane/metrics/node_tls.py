@@ -10,9 +10,9 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
-from argosy.base.ip_families import canonical_host
-from argosy.objects.certificate_requests import NODE_USER_PREFIX
-from argosy.wire.renewed_tls import ReloadingTlsContext
+from argosy._base.ip_families import canonical_host
+from argosy._kube.objects.certificate_requests import NODE_USER_PREFIX
+from argosy._wire.renewed_tls import ReloadingTlsContext
 
 
 class _Session(ssl.SSLObject):

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.metrics.scrape_window import ResourceUsage
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 API_VERSION = "metrics.k8s.io/v1beta1"
 

@@ -6,12 +6,12 @@ import asyncio
 import ssl
 from collections.abc import Iterable, Iterator
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpClient, HttpError, Request
 from argosy.control_plane.metrics.scrape_window import Sample, UsageWindow, build_scrape
-from argosy.host import Clock
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, HttpError, Request
 
 log = logs.get("metrics.scraper")
 

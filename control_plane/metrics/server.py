@@ -7,9 +7,17 @@ import ssl
 from typing import Final
 from urllib.parse import SplitResult, urlsplit
 
-from argosy import logs, yaml_io
-from argosy.base import component_pods
-from argosy.client import Client
+from argosy._base import component_pods, logs, yaml_io
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.controllers.informer import InformerFactory
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
+from argosy._wire.http import HttpClient
+from argosy._wire.prometheus import HttpCredentials, PrometheusClient, PrometheusError
 from argosy.control_plane.metrics.adapter.custom_metrics import PrometheusAdapter
 from argosy.control_plane.metrics.adapter.prometheus_access import load_credentials
 from argosy.control_plane.metrics.adapter.rules import AdapterRules, RuleError, parse_rules
@@ -18,15 +26,6 @@ from argosy.control_plane.metrics.component_usage import measure_components
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.scrape_window import UsageWindow
 from argosy.control_plane.metrics.scraper import Scraper
-from argosy.events import EventRecorder
-from argosy.host import Host
-from argosy.informer import InformerFactory
-from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
-from argosy.wire.http import HttpClient
-from argosy.wire.prometheus import HttpCredentials, PrometheusClient, PrometheusError
 
 log = logs.get("metrics.server")
 

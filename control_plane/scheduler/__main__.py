@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import sys
 
-from argosy import logs
-from argosy.base.errors import UserError
+from argosy._base import logs
+from argosy._base.errors import UserError
+from argosy._base.host import real_host
+from argosy._servers.daemon import event_loop, flags, process_memory
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._servers.daemon.component_server import ComponentServer
+from argosy._servers.daemon.entry import build_client, run_together, run_until_signal
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.daemon import event_loop, flags, process_memory
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.component_server import ComponentServer
-from argosy.daemon.entry import build_client, run_together, run_until_signal
-from argosy.host import real_host
 
 log = logs.get("scheduler")
 

@@ -5,10 +5,10 @@ Upstream: DefaultSelector in pkg/scheduler/framework/plugins/helper.
 
 from __future__ import annotations
 
-from argosy.informer import Informer
-from argosy.objects import meta, selectors
-from argosy.objects.selectors import NOTHING, Requirement, Selector, SelectorError
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.selectors import NOTHING, Requirement, Selector, SelectorError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 
 
 class DefaultSelector:

@@ -11,18 +11,19 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
-from argosy import logs, versions
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._base.tasks import background
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError, internal, timeout
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import allocation, claims
+from argosy._sdk.client import Client
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import AllocationPlan
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.host import Clock
-from argosy.objects import meta
-from argosy.objects.errors import ApiError, internal, timeout
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import allocation, claims
-from argosy.tasks import background
 
 log = logs.get("scheduler.device_writer")
 

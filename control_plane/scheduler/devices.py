@@ -6,7 +6,12 @@ from collections.abc import Awaitable, Callable
 
 import numpy as np
 
-from argosy.client import Client
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer, InformerFactory
 from argosy.control_plane.scheduler.device_writer import DeviceWriter
 from argosy.control_plane.scheduler.framework.cycle import FitFailure, Placement
 from argosy.control_plane.scheduler.framework.device_claims import collect_pod_devices, may_need_devices
@@ -15,11 +20,6 @@ from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import D
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.queue import ClusterEvent, QueuedPod, SchedulingQueue
-from argosy.host import Host
-from argosy.informer import Informer, InformerFactory
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims
 
 
 class DeviceScheduler:

@@ -10,14 +10,14 @@ from typing import Any, Final, TypeVar
 
 import orjson
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint
+from argosy._wire.http import HttpClient, HttpError, Request, parse_url
 from argosy.control_plane.scheduler.configuration.settings import ExtenderSettings
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, FailureReason
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import PreemptionCandidate
-from argosy.lookup.service_lookup import NoReadyEndpoint
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, HttpError, Request, parse_url
 
 T = TypeVar("T")
 AddressResolver = Callable[[str, int], tuple[str, int]]

@@ -12,18 +12,18 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects.errors import internal
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import InformerFactory
+from argosy._servers.lookup.service_lookup import ServiceLookup
+from argosy._wire.http import HttpClient, parse_url
 from argosy.control_plane.scheduler import preemption
 from argosy.control_plane.scheduler.configuration.settings import ExtenderSettings
 from argosy.control_plane.scheduler.extender import AddressResolver, Extender, ExtenderError
 from argosy.control_plane.scheduler.framework.plugins.extender_results import ExtenderResults
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.informer import InformerFactory
-from argosy.lookup.service_lookup import ServiceLookup
-from argosy.objects.errors import internal
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, parse_url
 
 log = logs.get("scheduler.extenders")
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._wire.metrics.exposition import MetricLines, render_family, render_histogram
+from argosy._wire.metrics.histogram import Histogram
 from argosy.control_plane.scheduler.queue import SchedulingQueue
-from argosy.daemon.exposition import MetricLines, render_family, render_histogram
-from argosy.wire.histogram import Histogram
 
 ATTEMPT_BUCKETS_S: Final = tuple(0.001 * 2.0**step for step in range(15))
 WAIT_BUCKETS_S: Final = tuple(0.01 * 2.0**step for step in range(20))

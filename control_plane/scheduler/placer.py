@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
+from argosy._base.host import Rng
 from argosy.control_plane.scheduler import preemption
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import Profile, ProfileSettings
@@ -20,7 +21,6 @@ from argosy.control_plane.scheduler.framework.plugins.extender_results import Ex
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.nominations import Nominations
-from argosy.host import Rng
 
 
 @dataclass(frozen=True)

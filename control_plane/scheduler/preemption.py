@@ -13,15 +13,15 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from argosy._kube.objects import conditions, meta, selectors
+from argosy._kube.objects.selectors import SelectorError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.columns import RowMask
 from argosy.control_plane.scheduler.framework.cycle import FitFailure
 from argosy.control_plane.scheduler.framework.plugins import Profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.objects import conditions, meta, selectors
-from argosy.objects.selectors import SelectorError
-from argosy.objects.types import JsonObject
 
 NO_START_TIME = "~"
 """The start time of a pod that has not started. It sorts after every timestamp, so the pod counts as youngest."""

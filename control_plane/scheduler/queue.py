@@ -22,10 +22,10 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from enum import Enum
 
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
 from argosy.control_plane.scheduler.framework.plugins.extender_results import EXTENDER_PLUGIN_NAME
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.host import Clock
-from argosy.objects import meta
 
 
 class ClusterEvent(Enum):

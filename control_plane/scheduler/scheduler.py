@@ -16,8 +16,21 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
 
-from argosy import logs, versions
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
+from argosy._kube.scheduling.devices.requests import AllocationError
+from argosy._kube.scheduling.volume_binding import NodeTopology
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.election import LeaderElector, LeaseConfig
+from argosy._sdk.controllers.event_series import EventSeriesRecorder
+from argosy._sdk.controllers.informer import InformerFactory
+from argosy._wire.http import HttpClient, StreamHttpClient
 from argosy.control_plane.scheduler import nominations, preemption
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.configuration.settings import SchedulerSettings
@@ -36,18 +49,6 @@ from argosy.control_plane.scheduler.metrics import SchedulerMetrics
 from argosy.control_plane.scheduler.placer import ProfileRunner, UnschedulableResult
 from argosy.control_plane.scheduler.queue import ClusterEvent, QueuedPod, SchedulingQueue
 from argosy.control_plane.scheduler.writer import REASON_SCHEDULER_ERROR, PendingBinding, Preemption, SchedulerWriter
-from argosy.election import LeaderElector, LeaseConfig
-from argosy.event_series import EventSeriesRecorder
-from argosy.host import Host
-from argosy.informer import InformerFactory
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
-from argosy.scheduling.devices.requests import AllocationError
-from argosy.scheduling.volume_binding import NodeTopology
-from argosy.tasks import background
-from argosy.wire.http import HttpClient, StreamHttpClient
 
 log = logs.get("scheduler.scheduler")
 

@@ -12,18 +12,18 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError, unavailable
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.event_series import EventSeriesRecorder
+from argosy._sdk.resource import PatchType
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import PREEMPTION_REASON
-from argosy.event_series import EventSeriesRecorder
-from argosy.host import Host
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError, unavailable
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType
-from argosy.tasks import background
 
 log = logs.get("scheduler.writer")
 

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from argosy import versions
-from argosy.config_file.documents import Document
-from argosy.config_file.schema import (
+from argosy._base.config_file.documents import Document
+from argosy._base.config_file.schema import (
     AnyType,
     BooleanType,
     Field,
@@ -21,6 +20,7 @@ from argosy.config_file.schema import (
     ValidationReport,
     validate_value,
 )
+from argosy._kube import versions
 from argosy.deploy.config import checks, kubelet
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.registries import REGISTRIES_SCHEMA

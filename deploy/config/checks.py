@@ -9,8 +9,8 @@ import ipaddress
 import re
 from typing import Final
 
-from argosy.objects import names as object_names
-from argosy.objects import quantity
+from argosy._kube.objects import names as object_names
+from argosy._kube.objects import quantity
 
 TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _RESERVED_PREFIX: Final = re.compile(r"([a-z0-9-]+\.)*(kubernetes\.io|k8s\.io)/")

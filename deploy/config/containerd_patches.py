@@ -10,12 +10,12 @@ from __future__ import annotations
 import tomllib
 from typing import Any, Final
 
-from argosy.config_file.documents import FieldPath
-from argosy.config_file.schema import ValidationReport, validate_value
+from argosy._base.config_file.documents import FieldPath
+from argosy._base.config_file.schema import ValidationReport, validate_value
+from argosy._kube.objects.merge_patch import apply_merge_patch
 from argosy.deploy.config import toml
 from argosy.deploy.config.registries import REGISTRIES_SCHEMA
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
-from argosy.objects.merge_patch import apply_merge_patch
 
 CONFIG_VERSION: Final = 2
 """The version of the nodes' containerd configuration (`argosy.deploy.nodes.containerd`)."""

@@ -1,6 +1,6 @@
 """Checks requested feature gates, API groups and admission plugins against what Argosy implements.
 
-Gates and APIs depend on the Kubernetes version (`argosy.versions`). The plugins' names are upstream's
+Gates and APIs depend on the Kubernetes version (`argosy._kube.versions`). The plugins' names are upstream's
 (pkg/kubeapiserver/options/plugins.go).
 """
 
@@ -10,10 +10,10 @@ import re
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
-from argosy import versions
-from argosy.config_file.documents import FieldPath
-from argosy.config_file.schema import ValidationReport
-from argosy.versions.fixed_gates import already_holds
+from argosy._base.config_file.documents import FieldPath
+from argosy._base.config_file.schema import ValidationReport
+from argosy._kube import versions
+from argosy._kube.versions.fixed_gates import already_holds
 
 CATCH_ALL_GATES: Final = ("AllAlpha", "AllBeta")
 _PLUGINS: Final = """
@@ -135,7 +135,7 @@ def runtime_config_problem(name: str, value: str, kubernetes_version: str) -> st
 
 def served_apis(kubernetes_version: str) -> frozenset[str]:
     """Return the served group versions, such as `apps/v1` and `v1`."""
-    from argosy.kinds import KINDS
+    from argosy._kube.kinds import KINDS
 
     features = versions.FeatureSet(kubernetes_version)
     return frozenset(

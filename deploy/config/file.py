@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from argosy.config_file.documents import ConfigFileError, Document, display_name, iter_documents, read_text
-from argosy.config_file.schema import suggest_name
+from argosy._base.config_file.documents import ConfigFileError, Document, display_name, iter_documents, read_text
+from argosy._base.config_file.schema import suggest_name
 from argosy.deploy.config import argosy_format, kind, registries
 from argosy.deploy.config.file_settings import FileSettings
 

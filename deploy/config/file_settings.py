@@ -49,6 +49,6 @@ class FileSettings:
     @property
     def display_name(self) -> str:
         """The file's name in messages."""
-        from argosy.config_file.documents import display_name  # A start without a file does not need YAML.
+        from argosy._base.config_file.documents import display_name  # A start without a file does not need YAML.
 
         return display_name(self.file)

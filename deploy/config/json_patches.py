@@ -10,8 +10,8 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from argosy.config_file.documents import ConfigFileError, FieldPath, parse_documents
-from argosy.config_file.schema import Field, ListType, RecordType, StringType, ValidationReport
+from argosy._base.config_file.documents import ConfigFileError, FieldPath, parse_documents
+from argosy._base.config_file.schema import Field, ListType, RecordType, StringType, ValidationReport
 from argosy.deploy.config.kubeadm_patches import ACCUMULATING_FIELDS, APPEND, ARGUMENT_FIELDS, REPLACE, PatchText
 
 SCHEMA: Final = ListType(

@@ -10,11 +10,8 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Any, Final
 
-from argosy import versions
-from argosy.base.ip_families import format_url_host
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME
-from argosy.config_file.documents import Document, FieldPath
-from argosy.config_file.schema import (
+from argosy._base.config_file.documents import Document, FieldPath
+from argosy._base.config_file.schema import (
     BooleanType,
     Field,
     ListType,
@@ -25,6 +22,9 @@ from argosy.config_file.schema import (
     ValidationReport,
     validate_value,
 )
+from argosy._base.ip_families import format_url_host
+from argosy._base.well_known import DEFAULT_CLUSTER_NAME
+from argosy._kube import versions
 from argosy.deploy.config import checks, containerd_patches, features, json_patches, kind_scalars, node_image
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.kubeadm import KubeadmPatchReader

@@ -8,8 +8,16 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from argosy.config_file.schema import BooleanType, ListType, MapType, NumberType, RecordType, SchemaType, StringType
-from argosy.yaml_io import scalars
+from argosy._base.config_file.schema import (
+    BooleanType,
+    ListType,
+    MapType,
+    NumberType,
+    RecordType,
+    SchemaType,
+    StringType,
+)
+from argosy._base.yaml_io import scalars
 
 _BOOLEANS: Final = {"y": True, "yes": True, "on": True, "n": False, "no": False, "off": False}
 """The YAML 1.1 words that yaml.v3 accepts for a boolean field, even in quotes."""

@@ -13,17 +13,17 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from argosy.base import booleans
-from argosy.base.ip_families import join_host_port
-from argosy.config_file.documents import FieldPath
-from argosy.config_file.schema import ValidationReport
+from argosy._base import booleans
+from argosy._base.config_file.documents import FieldPath
+from argosy._base.config_file.schema import ValidationReport
+from argosy._base.ip_families import join_host_port
+from argosy._kube.objects.durations import parse_nonnegative_go_duration
+from argosy._servers.pod_network import ipvs
 from argosy.deploy.config import checks, features, kubelet
 from argosy.deploy.config.kubeadm_patches import CLUSTER, INIT, JOIN, KUBELET, PROXY, Patch, list_values, merge
 from argosy.deploy.config.kubelet import MIN_DEBUG_VERBOSITY, NO_EFFECT_NOTE, NodePatch, format_scalar
 from argosy.deploy.spec.cluster import PROXY_MODES, Mount
 from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
-from argosy.objects.durations import parse_nonnegative_go_duration
-from argosy.pod_network import ipvs
 
 PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
 _PROGRAMS: Final = {"apiServer": "API server", "controllerManager": "controller manager", "scheduler": "scheduler"}

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final
 
-from argosy import versions
-from argosy.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents
-from argosy.config_file.schema import ValidationReport
+from argosy._base.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents
+from argosy._base.config_file.schema import ValidationReport
+from argosy._kube import versions
 
 API_GROUP: Final = "kubeadm.k8s.io"
 CLUSTER: Final = "ClusterConfiguration"

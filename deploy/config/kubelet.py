@@ -11,9 +11,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from argosy.config_file import tracing
-from argosy.config_file.documents import Document, FieldPath
-from argosy.config_file.schema import (
+from argosy._base.config_file import tracing
+from argosy._base.config_file.documents import Document, FieldPath
+from argosy._base.config_file.schema import (
     AnyType,
     Field,
     ListType,
@@ -24,9 +24,9 @@ from argosy.config_file.schema import (
     suggest_name,
     validate_value,
 )
+from argosy._kube.objects import quantity
+from argosy._kube.objects.durations import parse_nonnegative_go_duration
 from argosy.deploy.config import checks, features
-from argosy.objects import quantity
-from argosy.objects.durations import parse_nonnegative_go_duration
 
 KIND: Final = "KubeletConfiguration"
 API_VERSION: Final = "kubelet.config.k8s.io/v1beta1"

@@ -18,12 +18,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import SplitResult, urlsplit
 
+from argosy._wire.loopback import is_loopback
 from argosy.deploy.config import registry_passwords, toml
 from argosy.deploy.config.registry_hosts import DEFAULT_HOST_DIR, HOSTS_DIR
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.cluster import LOOPBACK, ConfigError, Mount
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER, Layout
-from argosy.wire.loopback import is_loopback
 
 LOOPBACK_HOSTS_DIR: Final = "/run/argosy/registries"
 LOOPBACK_FALLBACK_DIR: Final = f"{LOOPBACK_HOSTS_DIR}/_loopback"

@@ -9,11 +9,11 @@ import re
 from pathlib import Path
 from typing import Final
 
-from argosy import versions
-from argosy.base.well_known import cache_dir
+from argosy._base.files import atomic_file
+from argosy._base.well_known import cache_dir
+from argosy._kube import versions
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 PUBLISHED_DIGESTS: Final = {
     "1.33": "91e9ed777db8 8d866994839c 050072256b9a c55080dc5be4 25a6018e48df d26ef333bdb2 3f5c8443c620",

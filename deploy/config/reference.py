@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.config_file.schema import (
+from argosy._base.config_file.schema import (
     AnyType,
     BooleanType,
     Field,

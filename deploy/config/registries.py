@@ -10,8 +10,8 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from argosy.config_file.documents import Document, FieldPath
-from argosy.config_file.schema import (
+from argosy._base.config_file.documents import Document, FieldPath
+from argosy._base.config_file.schema import (
     BooleanType,
     Field,
     ListType,

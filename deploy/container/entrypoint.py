@@ -12,14 +12,14 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from argosy.base import well_known
-from argosy.base.errors import UserError
+from argosy._base import well_known
+from argosy._base.errors import UserError
+from argosy._kube.objects import durations
 from argosy.deploy.container import devices, ports, readiness
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.linux import children, netns
 from argosy.deploy.spec import cluster, node_stop
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import durations
 
 POLL_S: Final = 0.1
 SYNC_PERIOD_S: Final = 1.0
@@ -122,7 +122,7 @@ def _stop(layout: Layout, grace_s: float, stop: Callable[[Layout], object]) -> N
 def _resume_paused(layout: Layout) -> None:
     """Heal the faults that pause processes, because those could not react to a signal."""
     if os.path.isdir(layout.chaos_dir):
-        from argosy.deploy.chaos import inject
+        from argosy.deploy.faults import inject
 
         with contextlib.suppress(UserError, OSError):  # The supervisor kills what does not stop.
             if paused := [fault.id for fault in inject.list_active_faults(layout) if fault.kind == "pause"]:

@@ -6,7 +6,7 @@ import ipaddress
 from typing import Any
 from urllib.parse import urlsplit
 
-from argosy.base.ip_families import join_host_port
+from argosy._base.ip_families import join_host_port
 from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig
 from argosy.deploy.spec.layout import Layout
 

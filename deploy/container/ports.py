@@ -14,12 +14,12 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import join_host_port
+from argosy._base.ip_families import join_host_port
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.lifecycle.host_access.published_ports import list_published
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.topology import LOOPBACK
-from argosy.objects.types import JsonObject
 
 Port = tuple[int, str]
 """A port's number and protocol."""

@@ -8,12 +8,12 @@ import ssl
 from pathlib import Path
 from typing import Final
 
-from argosy.base import well_known
-from argosy.base.errors import UserError
-from argosy.base.processes import read_start_ticks
+from argosy._base import well_known
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.spec import admin_kubeconfig, cluster
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 TIMEOUT_S: Final = 10.0
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 import sys
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.versions.fixed_gates import already_holds
 from argosy.deploy.envtest.command_line import FlagSet, FlagSpec, UsageError
-from argosy.versions.fixed_gates import already_holds
 
 PROGRAM: Final = "kube-apiserver"
 

@@ -13,7 +13,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from argosy import logs, versions
+from argosy._base import logs
+from argosy._base.host import Host, real_host
+from argosy._kube import versions
 from argosy.control_plane.apiserver.__main__ import serve
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.config import Config
@@ -23,7 +25,6 @@ from argosy.deploy.envtest.api_flags import FLAGS, PROGRAM, read_features
 from argosy.deploy.envtest.command_line import FlagSet, UsageError
 from argosy.deploy.envtest.secret_history import add_suite_history
 from argosy.deploy.network.machine_network import HostAddressError, find_source_address
-from argosy.host import Host, real_host
 
 MIN_DEBUG_VERBOSITY: Final = 4
 """The lowest `--v` at which upstream logs individual requests."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import sys
 
-from argosy.base import lazy_dataclasses
-from argosy.daemon import fast_imports
+from argosy._base import lazy_dataclasses
+from argosy._servers.daemon import fast_imports
 
 if __name__ == "__main__":
     lazy_dataclasses.install()

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from argosy.base.booleans import FALSE_STRINGS, TRUE_STRINGS
-from argosy.base.errors import UserError
-from argosy.objects import durations
+from argosy._base.booleans import FALSE_STRINGS, TRUE_STRINGS
+from argosy._base.errors import UserError
+from argosy._kube.objects import durations
 
 
 class UsageError(UserError, ValueError):

@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from argosy.base.booleans import FALSE_STRINGS, TRUE_STRINGS
-from argosy.client import Client
+from argosy._base.booleans import FALSE_STRINGS, TRUE_STRINGS
+from argosy._base.host import Host
+from argosy._sdk.client import Client
+from argosy._wire.memory import MemoryNetwork
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.controllers.all import ALL_CONTROLLERS
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.manager import ControllerManager, select_controllers
 from argosy.deploy.envtest.command_line import UsageError
-from argosy.host import Host
-from argosy.wire.memory import MemoryNetwork
 
 CONTROLLERS_ENV_VAR: Final = "ARGOSY_CONTROLLERS"
 IN_MEMORY_API_ADDRESS: Final = "api:443"

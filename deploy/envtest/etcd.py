@@ -12,8 +12,8 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
-from argosy.base import lazy_dataclasses
-from argosy.daemon import fast_imports
+from argosy._base import lazy_dataclasses
+from argosy._servers.daemon import fast_imports
 from argosy.deploy.envtest import spare
 from argosy.deploy.envtest.command_line import FlagSet, UsageError
 from argosy.deploy.envtest.etcd_flags import FLAGS, PROGRAM
@@ -100,10 +100,10 @@ def _serve(config: Config, *, is_synced: bool) -> int:
     etcd's modules are imported only here, so that they load while the standby API server process is loading its own.
     """
     with fast_imports.fast_imports():
-        from argosy import logs
+        from argosy._base import logs
+        from argosy._base.host import Host, real_host
         from argosy.deploy.envtest.unsynced import UnsyncedDisk
         from argosy.etcd.__main__ import run_member
-        from argosy.host import Host, real_host
 
     logs.setup(config.log_level)
     host = real_host()

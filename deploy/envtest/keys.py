@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
+from argosy._base.host import Host
+from argosy._wire import pki
 from argosy.deploy.envtest.command_line import UsageError
-from argosy.host import Host
-from argosy.wire import pki
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes

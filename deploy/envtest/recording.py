@@ -12,8 +12,8 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Final
 
-from argosy.host import Clock
-from argosy.recording import file, follower, recording_dir
+from argosy._base.host import Clock
+from argosy._diagnosis.recording import file, follower, recording_dir
 
 RECORDING_ENV_VAR: Final = "ARGOSY_RECORDING"
 

@@ -8,8 +8,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from argosy.host import real_host
-from argosy.recording import secret_history
+from argosy._base.host import real_host
+from argosy._diagnosis.recording import secret_history
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.config import Config

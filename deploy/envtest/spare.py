@@ -18,9 +18,9 @@ import threading
 from collections.abc import Sequence
 from typing import Final, TypedDict
 
-from argosy.base import lazy_dataclasses
-from argosy.base.descriptors import wait_readable
-from argosy.daemon import fast_imports
+from argosy._base import lazy_dataclasses
+from argosy._base.descriptors import wait_readable
+from argosy._servers.daemon import fast_imports
 
 STANDBY_MODULE: Final = "argosy.deploy.envtest.spare"
 UCRED_SIZE_BYTES: Final = 12

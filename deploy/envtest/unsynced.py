@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from argosy.host import File, RealDisk, RealFile
+from argosy._base.host import File, RealDisk, RealFile
 
 
 class _File(RealFile):

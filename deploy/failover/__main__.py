@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from argosy import logs
-from argosy.daemon import event_loop
-from argosy.daemon.entry import Runnable, build_client, run_together, run_until_signal
-from argosy.daemon.flags import parse
+from argosy._base import logs
+from argosy._base.host import real_host
+from argosy._servers.daemon import event_loop
+from argosy._servers.daemon.entry import Runnable, build_client, run_together, run_until_signal
+from argosy._servers.daemon.flags import parse
 from argosy.deploy.failover.config import Config
 from argosy.deploy.failover.control_plane_tracker import ControlPlaneTracker
 from argosy.deploy.failover.endpoints import EndpointReconciler
@@ -14,7 +15,6 @@ from argosy.deploy.failover.surroundings import MachineSurroundings
 from argosy.deploy.failover.virtual_ip import VirtualIpHolder
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec.layout import Layout
-from argosy.host import real_host
 
 
 async def main(config: Config) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.daemon.flags import option
+from argosy._servers.daemon.flags import option
 
 
 @dataclass(frozen=True)

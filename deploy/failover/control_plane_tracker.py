@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy import logs
-from argosy.base.ip_families import join_host_port
+from argosy._base import logs
+from argosy._base.ip_families import join_host_port
 from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.lifecycle.store.cluster_service import EtcdClusterClient, EtcdMembershipError
 from argosy.deploy.lifecycle.store.control_planes import ControlPlaneMachine

@@ -11,8 +11,13 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects import endpoint_slice, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.failover.config import Config
 from argosy.deploy.failover.lost_pods import mark_lost_pods
 from argosy.deploy.failover.probes import ControlPlaneProber, LiveBackends
@@ -20,11 +25,6 @@ from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.addon_objects import ResourceObject
 from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsLocation
-from argosy.host import Clock
-from argosy.objects import endpoint_slice, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 RESYNC_PERIOD_S: Final = 10.0
 WRITE_TIMEOUT_S: Final = 5.0

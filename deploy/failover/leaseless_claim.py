@@ -17,11 +17,11 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, Protocol
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._sdk.controllers.election import MISSED_RENEWALS, LeaderElector
 from argosy.deploy.failover.config import Config
-from argosy.election import MISSED_RENEWALS, LeaderElector
-from argosy.host import Host
-from argosy.tasks import background
 
 log = logs.get("deploy.failover.leaseless_claim")
 

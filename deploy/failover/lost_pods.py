@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from argosy.base import component_pods
-from argosy.client import Client
-from argosy.objects import conditions, meta
+from argosy._base import component_pods
+from argosy._kube.objects import conditions, meta
+from argosy._sdk.client import Client
 
 
 async def mark_lost_pods(client: Client, planes: Collection[str], live: Collection[str], now: str) -> None:

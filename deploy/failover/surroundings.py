@@ -6,18 +6,18 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from argosy import logs
-from argosy.base.ip_families import join_host_port
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.ip_families import join_host_port
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import RpcError
 from argosy.deploy.failover.config import Config
 from argosy.deploy.failover.probes import is_port_open
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec.etcd_client import load_client_tls
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, Layout
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import RpcError
 
 REQUEST_TIMEOUT_S: Final = 2.0
 

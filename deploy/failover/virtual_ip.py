@@ -16,8 +16,11 @@ import math
 from collections.abc import Callable
 from typing import Final, Protocol
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.election import LeaderElector, LeaseConfig
 from argosy.deploy.failover.config import Config
 from argosy.deploy.failover.leaseless_claim import (
     RENEW_DEADLINE_FRACTION,
@@ -27,9 +30,6 @@ from argosy.deploy.failover.leaseless_claim import (
 )
 from argosy.deploy.linux.netns import CommandError
 from argosy.deploy.network.virtual_ip import LEASE_NAME
-from argosy.election import LeaderElector, LeaseConfig
-from argosy.host import Host
-from argosy.tasks import background
 
 REFRESH_PERIOD_S: Final = 1.0
 COURTESY_FRACTION: Final = 0.5

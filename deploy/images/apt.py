@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 
 APT_TIMEOUT_S: Final = 600
 

@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import IO, Any, Final
 
-from argosy.host import architecture
+from argosy._base.host import architecture
 
 MAX_METADATA_BYTES: Final = 8 << 20
 """The size limit for an index, manifest or image configuration. Registries allow half of this."""

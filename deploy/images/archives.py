@@ -17,8 +17,8 @@ import tarfile
 from collections.abc import Callable
 from typing import IO, Any, Final
 
-from argosy.base.errors import describe_error
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
+from argosy._base.errors import describe_error
+from argosy._base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
 
 COPY_CHUNK_BYTES: Final = 1 << 20
 MAGIC_BYTES: Final = 6

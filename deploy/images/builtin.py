@@ -11,10 +11,10 @@ import struct
 import subprocess
 from typing import Final
 
+from argosy._base.files import atomic_file
+from argosy._base.host import architecture
 from argosy.deploy.images import oci, wget
 from argosy.deploy.linux.elf import is_static
-from argosy.files import atomic_file
-from argosy.host import architecture
 
 BUSYBOX_PATHS: Final = (
     "/bin/busybox",

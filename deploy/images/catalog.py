@@ -13,8 +13,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.files import atomic_file
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
 
 CATALOG_FILE: Final = "catalog.json"
 MAX_REMOVALS: Final = 1000

@@ -12,9 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
+from argosy._base.files import unpack_markers
 from argosy.deploy.linux import time_limits
-from argosy.files import unpack_markers
 
 CTR_TIMEOUT_S: Final = 600.0
 _ENVIRONMENT: Final = {"GOMAXPROCS": "1", "GOGC": "400"}

@@ -22,11 +22,11 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from argosy.base.well_known import cache_dir
+from argosy._base.host import RealClock
+from argosy._base.well_known import cache_dir
 from argosy.deploy.images import deb_layer, oci
 from argosy.deploy.images.apt import Apt, AptError, DebFile
 from argosy.deploy.images.builtin import busybox_path
-from argosy.host import RealClock
 
 CACHE_VERSION: Final = 3
 """The cache version. Increment it whenever the same packages would produce a different image."""

@@ -8,8 +8,8 @@ from __future__ import annotations
 import json
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.linux import netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.linux.polling import wait_until

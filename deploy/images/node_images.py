@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.pb import cri_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import RpcError
+from argosy._base.errors import UserError
+from argosy._base.pb import cri_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import RpcError
 
 LIST_IMAGES_METHOD: Final = "/runtime.v1.ImageService/ListImages"
 LIST_TIMEOUT_S: Final = 15.0

@@ -11,12 +11,12 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
 from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 BUILTIN_VERSION: Final = "builtin"
 """The checkpoint's version of a built-in image that was never replaced."""

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from argosy.host import architecture
+from argosy._base.host import architecture
 
 INDEX_MEDIA_TYPE: Final = "application/vnd.oci.image.index.v1+json"
 MANIFEST_MEDIA_TYPE: Final = "application/vnd.oci.image.manifest.v1+json"

@@ -12,21 +12,21 @@ import ssl
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import join_host_port
+from argosy._base.errors import UserError
+from argosy._base.host import Clock
+from argosy._base.ip_families import join_host_port
+from argosy._kube.objects import certificate_requests as requests
+from argosy._kube.objects import conditions
+from argosy._kube.objects.names import check_ip
+from argosy._kube.objects.types import JsonObject
+from argosy._wire import pki
+from argosy._wire.http import HttpClient, HttpError, Request
 from argosy.deploy.join import cluster_info, discovery, server_tokens
 from argosy.deploy.join.cluster_info import ClusterInfo
 from argosy.deploy.join.server_tokens import ControlPlaneBundle, ServerToken
 from argosy.deploy.join.tokens import JoinToken
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import API_PORT, Layout
-from argosy.host import Clock
-from argosy.objects import certificate_requests as requests
-from argosy.objects import conditions
-from argosy.objects.names import check_ip
-from argosy.objects.types import JsonObject
-from argosy.wire import pki
-from argosy.wire.http import HttpClient, HttpError, Request
 
 CALL_TIMEOUT_S: Final = 10.0
 ISSUE_TIMEOUT_S: Final = 60.0

@@ -13,13 +13,14 @@ import re
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy import versions, yaml_io
-from argosy.base.errors import UserError
+from argosy._base import yaml_io
+from argosy._base.errors import UserError
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.versions import releases
 from argosy.deploy.join.tokens import BOOTSTRAP_GROUP
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import API_PORT, SERVICE_CIDR
-from argosy.objects.types import JsonObject
-from argosy.versions import releases
 
 NAMESPACE: Final = "kube-public"
 CONFIG_MAP_NAME: Final = "cluster-info"

@@ -10,8 +10,8 @@ import socket
 import ssl
 from typing import BinaryIO, Final
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import join_host_port
+from argosy._base.errors import UserError
+from argosy._base.ip_families import join_host_port
 from argosy.deploy.join.tokens import compute_ca_hash
 from argosy.deploy.linux import time_limits
 

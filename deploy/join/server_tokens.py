@@ -16,13 +16,13 @@ from typing import Final
 
 import msgspec
 
-from argosy.client import Client
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.join import tokens
 from argosy.deploy.join.cluster_info import RBAC_GROUP
 from argosy.deploy.join.tokens import NAMESPACE, SECRET_NAME_PREFIX, JoinToken, TokenError
-from argosy.host import Host
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MAX_BUNDLE_BYTES: Final = 900 << 10
 """The size limit for the encrypted files, which must fit into a 1 MiB Secret."""

@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME, STATE_ROOT
+from argosy._base.well_known import DEFAULT_CLUSTER_NAME, STATE_ROOT
 
 MAX_ATTEMPTS: Final = 30
 RETRY_DELAY_S: Final = 10

@@ -12,13 +12,13 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
-from argosy.client import Client
-from argosy.host import Host, Rng
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
+from argosy._base.errors import UserError
+from argosy._base.host import Host, Rng
+from argosy._base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 
 NAMESPACE: Final = "kube-system"
 SECRET_TYPE: Final = "bootstrap.kubernetes.io/token"  # noqa: S105
@@ -83,7 +83,7 @@ def compute_ca_hash(ca_pem: bytes) -> str:
     """Return the hex SHA-256 of a PEM CA certificate's public key, which a join token carries to identify the
     cluster.
     """
-    from argosy.wire import pki
+    from argosy._wire import pki
 
     return pki.fingerprint(ca_pem).removeprefix("sha256:")
 

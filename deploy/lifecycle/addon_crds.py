@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
-from argosy.client import Client
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.autoscaler.registration.crd_installer import release_field_ownership
 from argosy.deploy.spec.addon_objects import is_managed_by_argosy
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 
 async def install_crds(api: Client, wanted: Iterable[JsonObject]) -> bool | None:

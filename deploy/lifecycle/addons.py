@@ -14,9 +14,11 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
-from argosy.client import Client
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects import conditions, load_balancer, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.deploy.images import local_registry
 from argosy.deploy.lifecycle import bring_up, chaos_mesh, control_socket, gateway_api, launch, registry_hosting
@@ -39,8 +41,6 @@ from argosy.deploy.spec.addon_list import (
 from argosy.deploy.spec.addon_objects import is_managed_by_argosy
 from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import conditions, load_balancer, meta
-from argosy.objects.errors import ApiError
 
 READY_TIMEOUT_S: Final = 60.0
 CRD_RESOURCE: Final = ("apiextensions.k8s.io", "v1", "customresourcedefinitions")

@@ -1,4 +1,4 @@
-"""Starts the single process of an API-only cluster (`argosy.api_only`).
+"""Starts the single process of an API-only cluster (`argosy.deploy.api_only`).
 
 The process imports its modules while the configuration and certificates are written. It then receives its listening
 socket, which was bound as soon as the port was chosen so that nothing else could take it.
@@ -13,8 +13,9 @@ import subprocess
 import sys
 from typing import Final
 
-from argosy.base.descriptors import wait_readable
-from argosy.base.well_known import SAFE_PATH_ENV
+from argosy._base.descriptors import wait_readable
+from argosy._base.host import real_host
+from argosy._base.well_known import SAFE_PATH_ENV
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import losses, transitions
 from argosy.deploy.lifecycle.credentials import certificates
@@ -25,7 +26,6 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.log_directory import delete_stale_logs
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
-from argosy.host import real_host
 
 PROCESS_NAME: Final = "control-plane"
 """The process's name in `argosy status` and `argosy logs`."""
@@ -64,7 +64,7 @@ class PendingControlPlane:
         flags = ["--name", layout.name, "--log-file", layout.log_file(PROCESS_NAME)]
         with theirs, open(layout.error_log_file(PROCESS_NAME), "ab") as output:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "argosy.api_only", *flags],
+                [sys.executable, "-m", "argosy.deploy.api_only", *flags],
                 stdin=theirs.fileno(),
                 stdout=theirs.fileno(),
                 stderr=output,

@@ -12,10 +12,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import recreate_cluster_hint
+from argosy._base.well_known import recreate_cluster_hint
+from argosy._wire.pki import write_file
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.wire.pki import write_file
 
 MAX_LOG_BACKUPS: Final = 3
 MAX_LOG_SIZE_MB: Final = 50

@@ -17,11 +17,21 @@ from typing import Final, TypeVar
 
 import orjson
 
-from argosy.base import component_pods
-from argosy.base.errors import UserError
-from argosy.base.ip_families import ip_family, join_host_port
-from argosy.base.well_known import HOLLOW_LABEL, REAL_NODES_SELECTOR
-from argosy.client import Client
+from argosy._base import component_pods
+from argosy._base.errors import UserError
+from argosy._base.ip_families import ip_family, join_host_port
+from argosy._base.well_known import HOLLOW_LABEL, REAL_NODES_SELECTOR
+from argosy._kube.objects import meta, snapshots
+from argosy._kube.objects.endpoint_slice import BUILT_IN_MANAGER, DNS_SLICE_NAME, MANAGED_BY_LABEL, SERVICE_NAME_LABEL
+from argosy._kube.objects.errors import ApiError, unavailable
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import taints
+from argosy._sdk.client import Client
+from argosy._sdk.resource import Resource
+from argosy._sdk.results import EventType
+from argosy._servers.pod_network import third_party_cni
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Tls
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
 from argosy.deploy.join.cluster_info import ClusterInfo, ResourceObject
@@ -32,16 +42,6 @@ from argosy.deploy.spec import addon_objects, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, Layout
 from argosy.deploy.spec.topology import DnsLocation
-from argosy.objects import meta, snapshots
-from argosy.objects.endpoint_slice import BUILT_IN_MANAGER, DNS_SLICE_NAME, MANAGED_BY_LABEL, SERVICE_NAME_LABEL
-from argosy.objects.errors import ApiError, unavailable
-from argosy.objects.types import JsonObject
-from argosy.pod_network import third_party_cni
-from argosy.scheduling import taints
-from argosy.sdk.resource import Resource
-from argosy.sdk.results import EventType
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
 
 POLL_S: Final = 0.05
 APPLIED_LABELS_ANNOTATION: Final = "argosy.dev/labels"

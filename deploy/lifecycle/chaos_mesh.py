@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from argosy.chaos_mesh import api as mesh
-from argosy.chaos_mesh import crds
-from argosy.client import Client
+from argosy._kube.chaos_mesh import api as mesh
+from argosy._kube.chaos_mesh import crds
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import addon_crds
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
 
 
 async def install(api: Client) -> bool | None:

@@ -9,7 +9,7 @@ deletes or overwrites each thing:
 - The state directory needs a valid `cluster.json`, a `creating.json` or `removing.json` that names the cluster, or
   the marker of a partial restore. `down --force` also accepts `created.json`. A disk or link at that path stays, and
   loses only the entries that `Layout` declares.
-- A mount below the state or run directory is unmounted first, so its files stay (`argosy.files.mounts`).
+- A mount below the state or run directory is unmounted first, so its files stay (`argosy._base.files.mounts`).
 - The directory of a node or etcd member must be in the state directory and be no link, and its only mount must be
   backed by its own `.disk` image.
 - The run directory needs the same as the state directory, or a supervisor's files, or only declared entries.
@@ -50,9 +50,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from argosy.base import portable_processes, syscalls
-from argosy.base.errors import UserError
-from argosy.base.processes import read_start_ticks
+from argosy._base import portable_processes, syscalls
+from argosy._base.errors import UserError
+from argosy._base.files import mounts
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.images.store import entries
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
@@ -63,7 +64,6 @@ from argosy.deploy.spec.entries import Area
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.ownership import Contents
 from argosy.deploy.spec.processes import is_supervisor
-from argosy.files import mounts
 
 KILL_TIMEOUT_S = 10.0
 REMOVABLE: Final = (Contents.CLUSTER, Contents.LEFTOVERS, Contents.DAMAGED)

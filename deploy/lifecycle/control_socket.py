@@ -13,9 +13,9 @@ import socket
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import logs
-from argosy.base.errors import UserError, describe_error
-from argosy.base.well_known import cluster_name_flag
+from argosy._base import logs
+from argosy._base.errors import UserError, describe_error
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec import live_processes
 from argosy.deploy.spec.layout import Layout

@@ -19,20 +19,20 @@ import zlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.client import Client
+from argosy._base.errors import UserError
+from argosy._diagnosis.recording import private_files, redaction, secret_values
+from argosy._diagnosis.recording.log_files import copy_redacted
+from argosy._diagnosis.recording.text_redaction import redact_text
+from argosy._kube.kinds import BUILTIN_KINDS
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.linux import cgroups
 from argosy.deploy.machine import kubectl, packages
 from argosy.deploy.spec.known_secrets import load_secret_values
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.log_directory import AUDIT_LOG_PATTERN
-from argosy.kinds import BUILTIN_KINDS
-from argosy.kinds.kind import Kind
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.recording import private_files, redaction, secret_values
-from argosy.recording.log_files import copy_redacted
-from argosy.recording.text_redaction import redact_text
 
 EXPORTED_RESOURCES: Final = (
     *("nodes", "namespaces", "pods", "events", "services", "endpointslices", "persistentvolumes"),

@@ -5,7 +5,10 @@ The CRDs are installed from here, so that the network-facing process needs no pe
 
 from __future__ import annotations
 
-from argosy.client import Client
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.ingress.gateway.names import (
     CONTROLLER_NAME,
     GATEWAY_CLASS_NAME,
@@ -14,9 +17,6 @@ from argosy.control_plane.ingress.gateway.names import (
     storage_version,
 )
 from argosy.deploy.lifecycle.addon_crds import install_crds as install_definitions
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 
 async def install_crds(api: Client) -> bool | None:

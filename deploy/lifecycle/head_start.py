@@ -15,14 +15,14 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base import syscalls
+from argosy._base import syscalls
 from argosy.deploy.linux import children
 
 MODULE: Final = "argosy.deploy.supervisor.head_start"
 ARGV_PADDING_BYTES: Final = 8192
 """The bytes of argv padding, which the process and its forks overwrite with their own command lines."""
 MAX_ERROR_BYTES: Final = 1 << 16
-CONTROL_PLANE_MODULES: Final = ("argosy.etcd", "argosy.kinds", "aiohttp.web", "cryptography.x509")
+CONTROL_PLANE_MODULES: Final = ("argosy.etcd", "argosy._kube.kinds", "aiohttp.web", "cryptography.x509")
 """Modules that every control plane needs, which are imported while the cluster is being configured."""
 
 

@@ -10,9 +10,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, Final, Literal
 
-from argosy.base.errors import UserError
-from argosy.base.processes import read_start_ticks
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.host import real_host
+from argosy._base.processes import read_start_ticks
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import control_socket, systemd
 from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.linux import locks, time_limits
@@ -22,7 +23,6 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, require_confi
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 from argosy.deploy.spec.shared_directory import create_in, create_state_dir
-from argosy.host import real_host
 
 SUPERVISOR_START_TIMEOUT_S: Final = 20.0
 PING_TIMEOUT_S: Final = 5.0
@@ -225,7 +225,7 @@ def wait_until_healthy(layout: Layout) -> None:
 
 def format_log_tail(path: str, lines: int = 5) -> str:
     """Return the last lines of a log, for an error message. It is redacted, because CI jobs publish those."""
-    from argosy.recording.text_redaction import redact_text
+    from argosy._diagnosis.recording.text_redaction import redact_text
 
     try:
         with open(path, encoding="utf-8", errors="replace") as file:
@@ -243,7 +243,7 @@ def delete_cluster(layout: Layout) -> None:
         if config := cluster.load_config(layout):
             run_files.restore_host_markers(layout, config)
     if os.path.isdir(layout.chaos_dir):
-        from argosy.deploy.chaos import inject
+        from argosy.deploy.faults import inject
 
         inject.heal_leftovers(layout)
     cleanup.begin_removal(layout)

@@ -10,12 +10,12 @@ import json
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.client import Client
+from argosy._sdk.client import Client
+from argosy._sdk.manifests.applying import Applier
+from argosy._sdk.manifests.reading import Manifest
 from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
-from argosy.sdk.manifests.applying import Applier
-from argosy.sdk.manifests.reading import Manifest
 
 FIELD_MANAGER: Final = "argosy-up"
 APPLY_TIMEOUT_S: Final = 30.0

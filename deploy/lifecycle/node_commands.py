@@ -8,8 +8,8 @@ import subprocess
 from collections.abc import Sequence
 from typing import Final, NoReturn
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.linux import cgroups, programs
 from argosy.deploy.nodes.node import CRICTL_PATH

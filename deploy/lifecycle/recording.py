@@ -12,19 +12,24 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import HOLLOW_LABEL, cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.host import RealClock
+from argosy._base.well_known import HOLLOW_LABEL, cluster_name_flag
+from argosy._diagnosis.recording import control_socket, file, follower, recording_dir
+from argosy._diagnosis.recording.file_format import RecordingError, RecordingLine
+from argosy._diagnosis.recording.recording_dir import (
+    DEFAULT_LIMIT_BYTES,
+    MACHINE_PART,
+    MIN_LIMIT_BYTES,
+    RecordingSettings,
+)
 from argosy.deploy.lifecycle import recording_users
 from argosy.deploy.linux import locks
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.known_secrets import load_secret_values
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
-from argosy.host import RealClock
-from argosy.recording import control_socket, file, follower, recording_dir
-from argosy.recording.file_format import RecordingError, RecordingLine
-from argosy.recording.recording_dir import DEFAULT_LIMIT_BYTES, MACHINE_PART, MIN_LIMIT_BYTES, RecordingSettings
 
 SAVED_MARKER_FILE: Final = "saved"
 REPLACED_FILE: Final = "replaced.jsonl.gz"

@@ -16,10 +16,10 @@ from typing import BinaryIO, Final
 
 import msgspec
 
+from argosy._base.files import atomic_file, mounts
+from argosy._diagnosis.recording import private_files, recording_dir
+from argosy._diagnosis.recording.recording_dir import RecordingSettings
 from argosy.deploy.linux import locks
-from argosy.files import atomic_file, mounts
-from argosy.recording import private_files, recording_dir
-from argosy.recording.recording_dir import RecordingSettings
 
 CLAIM_FILE: Final = "claim.json"
 HOLDERS_FILE: Final = "holders.lock"

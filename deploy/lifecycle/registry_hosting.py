@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.client import Client
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.deploy.config import loopback_registries, registry_hosts
 from argosy.deploy.nodes import containerd
 from argosy.deploy.spec.addon_objects import is_managed_by_argosy
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects.errors import ApiError
 
 CONFIG_MAP_NAME: Final = "local-registry-hosting"
 NAMESPACE: Final = "kube-public"

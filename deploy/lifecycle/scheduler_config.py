@@ -10,14 +10,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import recreate_cluster_hint
+from argosy._base.well_known import recreate_cluster_hint
+from argosy._wire.http import parse_url
+from argosy._wire.pki import write_file
 from argosy.control_plane.scheduler.configuration import file
 from argosy.control_plane.scheduler.configuration.settings import SchedulerSettings
 from argosy.control_plane.scheduler.framework.pod_info import DEFAULT_SCHEDULER
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.wire.http import parse_url
-from argosy.wire.pki import write_file
 
 SCHEDULER_CONFIG_FLAG: Final = "--scheduler-config"
 

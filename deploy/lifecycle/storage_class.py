@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.client import Client
-from argosy.objects import meta, storage
+from argosy._kube.objects import meta, storage
+from argosy._sdk.client import Client
 
 
 async def ensure_storage_class(api: Client, name: str) -> bool:

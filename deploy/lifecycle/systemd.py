@@ -15,13 +15,13 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag, is_host_root
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.well_known import cluster_name_flag, is_host_root
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.linux.programs import SYSTEMD_RUNTIME_DIR
 from argosy.deploy.spec import cluster, live_processes, node_stop
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 UNIT_DIR: Final = "/etc/systemd/system"
 SYSTEMCTL_TIMEOUT_S: Final = 900.0
@@ -214,7 +214,7 @@ def move_supervisor_to_unit(layout: Layout) -> None:
 
 def supervisor_pid(layout: Layout) -> int:
     """Return the pid of the supervisor, or of an API-only cluster's one process. Return 0 if neither runs."""
-    from argosy.deploy.chaos import components
+    from argosy.deploy.faults import components
 
     with contextlib.suppress(control_socket.ControlError):
         return components.supervisor_pid(layout) or int(

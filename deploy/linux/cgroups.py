@@ -12,10 +12,10 @@ import signal
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.well_known import is_in_rootless_cluster
+from argosy._base.files.mounts import read_mounts
+from argosy._base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import cpu_weights, time_limits
 from argosy.deploy.linux.polling import wait_until
-from argosy.files.mounts import read_mounts
 
 CGROUP_ROOT: Final = "/sys/fs/cgroup"
 CPU_PERIOD_US: Final = 100_000

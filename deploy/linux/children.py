@@ -15,12 +15,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.errors import UserError
-from argosy.base.processes import is_still_running, read_start_ticks, read_stat
-from argosy.base.well_known import SAFE_PATH_ENV
+from argosy._base import syscalls
+from argosy._base.errors import UserError
+from argosy._base.files.log_rotation import open_process_log
+from argosy._base.processes import is_still_running, read_start_ticks, read_stat
+from argosy._base.well_known import SAFE_PATH_ENV
 from argosy.deploy.linux.polling import wait_until
-from argosy.files.log_rotation import open_process_log
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from argosy.files import atomic_file
+from argosy._base.files import atomic_file
 
 
 def write_private(path: str, text: str) -> None:

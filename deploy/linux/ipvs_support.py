@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 
-from argosy.base.well_known import is_in_rootless_cluster
+from argosy._base.well_known import is_in_rootless_cluster
+from argosy._servers.pod_network import ipvs, third_party_cni
 from argosy.deploy.linux import netns, programs
-from argosy.pod_network import ipvs, third_party_cni
 
 
 def find_problem() -> str:

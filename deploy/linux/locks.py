@@ -13,9 +13,9 @@ import os
 from collections.abc import Callable, Iterator
 from typing import IO, Any, Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
+from argosy._base.files.open_files import open_descriptor
 from argosy.deploy.linux.polling import wait_until
-from argosy.files.open_files import open_descriptor
 
 LOCK_FILE_MARKER: Final = b"argosy"
 DIRECTORY_TIMEOUT_S: Final = 1800.0

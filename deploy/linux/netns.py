@@ -15,9 +15,9 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
-from argosy.base.errors import UserError
-from argosy.base.syscalls import enter_network_namespace
-from argosy.base.well_known import is_in_rootless_cluster
+from argosy._base.errors import UserError
+from argosy._base.syscalls import enter_network_namespace
+from argosy._base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import time_limits
 
 T = TypeVar("T")

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from typing import Final
 
-from argosy.host import RealClock
+from argosy._base.host import RealClock
 
 POLL_PERIOD_S: Final = 0.01
 

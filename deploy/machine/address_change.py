@@ -8,7 +8,7 @@ from __future__ import annotations
 import errno
 import socket
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.linux import netns
 from argosy.deploy.network.machine_network import HostAddressError
 from argosy.deploy.spec.cluster import ClusterConfig

@@ -14,7 +14,7 @@ import sys
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.linux.programs import SYSTEMD_RUNTIME_DIR
 from argosy.deploy.machine.packages import INSTALL_COMMAND_BY_FAMILY, SERVICE_BY_PACKAGE

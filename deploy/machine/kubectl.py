@@ -17,7 +17,7 @@ import subprocess
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies
 
 MIN_MINOR_VERSION: Final = 32
 """The oldest supported minor version. Older ones lack options that the documentation uses."""

@@ -7,9 +7,9 @@ import socket
 from collections.abc import Collection
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import IPV6
-from argosy.base.well_known import POD_BRIDGE, STATE_ROOT, is_in_rootless_cluster
+from argosy._base.errors import UserError
+from argosy._base.ip_families import IPV6
+from argosy._base.well_known import POD_BRIDGE, STATE_ROOT, is_in_rootless_cluster
 from argosy.deploy.linux import ipvs_support, netns, privileges
 from argosy.deploy.machine.checks import all as checks
 from argosy.deploy.machine.checks import disk

@@ -15,12 +15,12 @@ from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.host import Clock
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects.times import rfc3339
+from argosy._wire import pki
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import Clock
-from argosy.objects.times import rfc3339
-from argosy.wire import pki
 
 MAX_SKEW_S: Final = 60.0
 """The difference worth a warning. New certificates fail from `pki.BACKDATE_DURATION` on."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.ip_families import IPV6, ip_family
+from argosy._base.ip_families import IPV6, ip_family
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.cluster import LOOPBACK
 from argosy.deploy.spec.layout import API_PORT, address_in_family

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Collection
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.deploy.linux import netns
 from argosy.deploy.network import lan_cidrs
 from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
-from argosy import logs
+from argosy._base import logs
 from argosy.deploy.linux import locks
 from argosy.deploy.network import shared_bridge
 from argosy.deploy.network.docker_engine import ENDPOINT_PREFIX, DockerEngine, DockerError

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 
 TIMEOUT_S: Final = 30.0
 ENDPOINT_PREFIX: Final = "argosy-endpoint-"

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from argosy.control_plane.dns.corefile.config_maps import CUSTOM_CONFIG_MAP, NAMESPACE
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
 
 HOST_NAME: Final = re.compile(r"[a-z0-9][a-z0-9_.-]{0,199}")
 _HOSTS_SUFFIX: Final = " # Docker container"

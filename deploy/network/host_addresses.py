@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from argosy.base.ip_families import IPV4, IPV6, first_in_family, ip_family
-from argosy.base.well_known import VXLAN_DEVICE
+from argosy._base.ip_families import IPV4, IPV6, first_in_family, ip_family
+from argosy._base.well_known import VXLAN_DEVICE
 from argosy.deploy.linux import netns
 from argosy.deploy.network import machine_network
 from argosy.deploy.network.machine_network import HostAddressError

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass
 
-from argosy.base.well_known import cluster_name_flag, is_host_root
+from argosy._base.well_known import cluster_name_flag, is_host_root
 from argosy.deploy.linux import netns
 from argosy.deploy.network import machine_link, shared_bridge
 from argosy.deploy.spec.cluster import ClusterConfig

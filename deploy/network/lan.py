@@ -18,9 +18,9 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
-from argosy import logs
-from argosy.base.ip_families import IPV6, first_in_family, ip_family
-from argosy.base.well_known import is_in_rootless_cluster
+from argosy._base import logs
+from argosy._base.ip_families import IPV6, first_in_family, ip_family
+from argosy._base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import netns
 from argosy.deploy.network import (
     api_forwarding,

@@ -12,8 +12,8 @@ from collections.abc import Collection
 from typing import Final
 from urllib.parse import urlsplit
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import IPV6
+from argosy._base.errors import UserError
+from argosy._base.ip_families import IPV6
 from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError

@@ -1,7 +1,7 @@
 """Checks that the host's firewall allows the traffic of a control plane or node on the host's network.
 
-Argosy accepts its pods' traffic itself where iptables lets it (`argosy.pod_network.firewall.accept_rules`). Opening
-ports to other machines, and changing firewalld or other nftables tables, is left to the administrator.
+Argosy accepts its pods' traffic itself where iptables lets it (`argosy._servers.pod_network.firewall.accept_rules`).
+Opening ports to other machines, and changing firewalld or other nftables tables, is left to the administrator.
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.well_known import POD_BRIDGE
+from argosy._servers.pod_network import tunnel
+from argosy._servers.pod_network.firewall import accept_rules, advice, flows, inspection
+from argosy._servers.pod_network.firewall.accept_rules import AcceptRules
+from argosy._servers.pod_network.firewall.filter_tables import read_filter_tables
+from argosy._servers.pod_network.firewall.flows import BlockedFlow, NetworkAttachment, TrafficFlow
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, ETCD_PEER_PORT, KUBELET_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT
-from argosy.pod_network import tunnel
-from argosy.pod_network.firewall import accept_rules, advice, flows, inspection
-from argosy.pod_network.firewall.accept_rules import AcceptRules
-from argosy.pod_network.firewall.filter_tables import read_filter_tables
-from argosy.pod_network.firewall.flows import BlockedFlow, NetworkAttachment, TrafficFlow
 
 RequiredPort = tuple[str, int, str]
 """Protocol, number and purpose."""

@@ -21,8 +21,8 @@ import hashlib
 import json
 import socket
 
-from argosy.base.ip_families import IPV6
-from argosy.base.well_known import is_host_root
+from argosy._base.ip_families import IPV6
+from argosy._base.well_known import is_host_root
 from argosy.deploy.linux import netns
 from argosy.deploy.network import lan_cidrs
 from argosy.deploy.spec.layout import (

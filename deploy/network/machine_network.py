@@ -17,18 +17,18 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import IPV4, IPV6, first_in_family, ip_family
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.ip_families import IPV4, IPV6, first_in_family, ip_family
+from argosy._base.well_known import POD_BRIDGE
+from argosy._servers.pod_network import ipvs, tunnel
+from argosy._servers.pod_network.firewall import accept_rules
+from argosy._servers.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables
+from argosy._servers.pod_network.kernel import KernelError, NetworkSnapshot
 from argosy.deploy.linux import children, netns
 from argosy.deploy.network import pod_bridge
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR, Layout
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, NetworkMember
-from argosy.files import atomic_file
-from argosy.pod_network import ipvs, tunnel
-from argosy.pod_network.firewall import accept_rules
-from argosy.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables
-from argosy.pod_network.kernel import KernelError, NetworkSnapshot
 
 NODE_SYSCTLS: Final = {
     "ipv4/ip_forward": "1",

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
-from argosy.base.ip_families import IPV6
+from argosy._base.ip_families import IPV6
 from argosy.deploy.network import machine_link, machine_network
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.machine_network import MachineNetwork

@@ -12,10 +12,10 @@ import json
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import IPV6, first_in_family, ip_family
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.ip_families import IPV6, first_in_family, ip_family
+from argosy._base.well_known import POD_BRIDGE
+from argosy._servers.pod_network.fixed_tables import BR_NETFILTER_SYSCTL, BRIDGE_TABLE, bridge_table
 from argosy.deploy.linux import netns
-from argosy.pod_network.fixed_tables import BR_NETFILTER_SYSCTL, BRIDGE_TABLE, bridge_table
 
 BRIDGE_MAC: Final = "02:00:0a:f4:00:01"
 BR_NETFILTER_IPV6_SYSCTL: Final = "/proc/sys/net/bridge/bridge-nf-call-ip6tables"

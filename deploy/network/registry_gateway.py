@@ -26,13 +26,13 @@ from functools import partial
 from typing import Final
 from urllib.parse import parse_qs
 
-from argosy import logs
-from argosy.base.well_known import cluster_name_flag
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._base.well_known import cluster_name_flag
+from argosy._wire.loopback import is_loopback
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER
 from argosy.deploy.spec.topology import LOOPBACK
-from argosy.tasks import background
-from argosy.wire.loopback import is_loopback
 
 HEADER_TIMEOUT_S: Final = 10.0
 CONNECT_TIMEOUT_S: Final = 3.0

@@ -19,11 +19,11 @@ from dataclasses import dataclass
 
 import uvloop
 
-from argosy import logs
-from argosy.daemon.flags import option, parse
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._servers.daemon.flags import option, parse
 from argosy.deploy.network.relay_datagrams import UdpRelay
 from argosy.deploy.network.relay_targets import RelayTarget, TargetResolver, TransportProtocol, connect
-from argosy.tasks import background
 
 TLS_HANDSHAKE_BYTE = b"\x16"
 """The first byte of a connection that speaks TLS."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
 from argosy.deploy.network.relay_targets import RelayTarget, TargetResolver
-from argosy.tasks import background
 
 IDLE_TIMEOUT_S: Final = 120.0
 """The idle timeout, which matches conntrack's for a two-way UDP flow."""

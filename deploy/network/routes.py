@@ -15,25 +15,25 @@ import os
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
-from argosy.base.errors import UserError
-from argosy.base.ip_families import first_in_family, ip_family
-from argosy.base.well_known import REAL_NODES_SELECTOR
+from argosy._base import logs
+from argosy._base.errors import UserError
+from argosy._base.ip_families import first_in_family, ip_family
+from argosy._base.well_known import REAL_NODES_SELECTOR
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.pod_network.firewall.guard import FirewallGuard
+from argosy._servers.pod_network.firewall.watch import RulesetWatch
+from argosy._servers.pod_network.plan import build_peer, peer_from_node
+from argosy._servers.pod_network.pod_routes import ControlPlaneRoutes
 from argosy.deploy.network import machine_firewall
 from argosy.deploy.network.network import ClusterNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import member_cidrs
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.pod_network.firewall.guard import FirewallGuard
-from argosy.pod_network.firewall.watch import RulesetWatch
-from argosy.pod_network.plan import build_peer, peer_from_node
-from argosy.pod_network.pod_routes import ControlPlaneRoutes
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.sdk.resource import Resource
+    from argosy._sdk.client import Client
+    from argosy._sdk.resource import Resource
 
 RETRY_DELAY_S: Final = 1.0
 SOCKET_POLL_S: Final = 0.1
@@ -115,9 +115,9 @@ def connect_as_supervisor(layout: Layout, config: ClusterConfig) -> Client:
 
     It has its own user, so that API faults and recordings do not take its requests for the administrator's.
     """
-    from argosy.client import Client
-    from argosy.wire.http2.network import Http2Network
-    from argosy.wire.rpc import Tls
+    from argosy._sdk.client import Client
+    from argosy._wire.http2.network import Http2Network
+    from argosy._wire.rpc import Tls
 
     pki = layout.pki_dir
     tls = Tls.load(f"{pki}/ca.crt", f"{pki}/supervisor.crt", f"{pki}/supervisor.key", "localhost")
@@ -216,7 +216,7 @@ async def _follow(
 
 
 async def _retry_forever(follow: Callable[[Client], Coroutine[None, None, None]], client: Client) -> None:
-    from argosy.objects.errors import ApiError
+    from argosy._kube.objects.errors import ApiError
 
     while True:
         try:

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.ip_families import IPV4, IPV6
+from argosy._base.ip_families import IPV4, IPV6
+from argosy._servers.pod_network.tunnel import VXLAN_MISSING_MESSAGE, VXLAN_PORT
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import (
     LAN_GATEWAY_IP,
@@ -19,7 +20,6 @@ from argosy.deploy.spec.layout import (
     node_ip,
     translate_to_lan,
 )
-from argosy.pod_network.tunnel import VXLAN_MISSING_MESSAGE, VXLAN_PORT
 
 SUBNET_PREFIX_BITS: Final = {IPV4: 24, IPV6: 112}
 _RULES: Final = """

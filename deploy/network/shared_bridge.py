@@ -24,8 +24,9 @@ from typing import Any, Final
 
 import msgspec
 
-from argosy.base.ip_families import IPV6
-from argosy.base.well_known import is_host_root
+from argosy._base.files import atomic_file
+from argosy._base.ip_families import IPV6
+from argosy._base.well_known import is_host_root
 from argosy.deploy.linux import locks, netns
 from argosy.deploy.network import lan_cidrs, machine_link
 from argosy.deploy.network.docker_engine import DockerEngine
@@ -40,7 +41,6 @@ from argosy.deploy.spec.layout import (
     lan_ipv6_cidr,
     translate_to_lan,
 )
-from argosy.files import atomic_file
 
 _BRIDGE_PREFIX: Final = "argosy."
 _PORT_MAC_PREFIX: Final = "02:02:"

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import IPV6, ip_family
+from argosy._base.ip_families import IPV6, ip_family
 from argosy.deploy.linux import netns
 from argosy.deploy.network import lan_cidrs, shared_bridge
 from argosy.deploy.network.shared_bridge import DockerBridge

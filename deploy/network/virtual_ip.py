@@ -10,10 +10,10 @@ import ipaddress
 import json
 from typing import Final
 
-from argosy.base.well_known import VXLAN_DEVICE
+from argosy._base.well_known import VXLAN_DEVICE
+from argosy._wire import floating_ip
 from argosy.deploy.linux import netns
 from argosy.deploy.network.machine_network import HostAddressError
-from argosy.wire import floating_ip
 
 LEASE_NAME: Final = "argosy-virtual-ip"
 """The Lease in kube-system whose holder, while it is renewed, is the machine with the virtual IP."""

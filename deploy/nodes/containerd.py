@@ -13,8 +13,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from argosy.base.ip_families import IPV6
-from argosy.base.well_known import is_in_rootless_cluster
+from argosy._base.ip_families import IPV6
+from argosy._base.well_known import is_in_rootless_cluster
+from argosy._kube.objects.merge_patch import apply_merge_patch
+from argosy._wire.loopback import is_loopback
 from argosy.deploy.config import loopback_registries, registry_hosts, registry_passwords, toml
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images.builtin import PAUSE_IMAGE
@@ -23,8 +25,6 @@ from argosy.deploy.nodes import oci_runtime, runtime_wrappers
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import member_cidrs
-from argosy.objects.merge_patch import apply_merge_patch
-from argosy.wire.loopback import is_loopback
 
 SOCKET_PATH: Final = "/run/containerd/containerd.sock"
 CRI_PLUGIN: Final = "io.containerd.grpc.v1.cri"

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.nodes.disk_ownership import IMAGE_SUFFIX, Ownership, read_ownership
 
 EXT4_IOC_SHUTDOWN: Final = 0x8004587D

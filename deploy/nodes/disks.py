@@ -12,14 +12,14 @@ import os
 from pathlib import Path
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.errors import UserError
+from argosy._base import syscalls
+from argosy._base.errors import UserError
+from argosy._base.files import mounts
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.nodes import disk_shutdown, loop_devices
 from argosy.deploy.nodes.disk_ownership import IMAGE_SUFFIX, Ownership, read_ownership
 from argosy.deploy.spec.layout import Layout
-from argosy.files import mounts
 
 MIN_DISK_BYTES: Final = 64 << 20
 RELEASE_TIMEOUT_S: Final = 2.0

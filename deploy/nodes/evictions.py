@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.client import Client
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 
 TIMED_OUT: Final = "timed out after"
 """`argosy chaos test` recognizes a blocked drain by these words in the output of `argosy upgrade`."""

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import IMPORT_ROOT
+from argosy._base.well_known import IMPORT_ROOT
 from argosy.deploy.linux import programs
 from argosy.deploy.nodes.boot import MAX_SYMLINKS
 from argosy.deploy.nodes.host_files import OWN_DIRS, is_within

@@ -11,11 +11,11 @@ import os
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from argosy._base.files import mounts
 from argosy.deploy.images.store import containerd_files, entries, migration, trees, users
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.files import mounts
 
 _CHECKED_MARKER_FILE: Final = "argosy-links.checked"
 

@@ -11,14 +11,14 @@ import os
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.files import atomic_file, mounts, open_files
+from argosy._base.files.unpack_markers import MARKER_DIR
 from argosy.deploy.images import node_sync
 from argosy.deploy.images.store import containerd_files, migration
 from argosy.deploy.nodes import disks, image_links
 from argosy.deploy.spec.cluster import NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file, mounts, open_files
-from argosy.files.unpack_markers import MARKER_DIR
 
 BOOT_ID_PATH: Final = "/proc/sys/kernel/random/boot_id"
 

@@ -18,9 +18,10 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import UserError
-from argosy.base.well_known import is_host_root
+from argosy._base import logs
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file, mounts
+from argosy._base.well_known import is_host_root
 from argosy.deploy.images import node_sync
 from argosy.deploy.images.ctr import Ctr
 from argosy.deploy.images.store import containerd_files, entries, trees
@@ -30,7 +31,6 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.nodes import containerd, disks
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file, mounts
 
 TIMEOUT_S: Final = 60.0
 _NEEDED_FILE: Final = "entries.json"

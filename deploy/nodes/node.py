@@ -26,11 +26,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import IPV6, join_host_port
-from argosy.base.well_known import IMPORT_ROOT, ROOTLESS_ID_COUNT, is_in_rootless_cluster
-from argosy.daemon import fault_controls
-from argosy.daemon.flags import FAULT_CONTROLS_FLAG
+from argosy._base.errors import UserError
+from argosy._base.files.mounts import read_mounts
+from argosy._base.ip_families import IPV6, join_host_port
+from argosy._base.well_known import IMPORT_ROOT, ROOTLESS_ID_COUNT, is_in_rootless_cluster
+from argosy._servers.daemon import fault_controls
+from argosy._servers.daemon.flags import FAULT_CONTROLS_FLAG
+from argosy._servers.pod_network import third_party_cni
 from argosy.deploy.config import checks, loopback_registries
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images import builtin as builtin_images
@@ -44,8 +46,6 @@ from argosy.deploy.spec import log_directory, node_stop, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
 from argosy.deploy.spec.topology import NodeLocation, Topology, load_balancer_pools
-from argosy.files.mounts import read_mounts
-from argosy.pod_network import third_party_cni
 
 CRICTL_PATH: Final = "/run/argosy/bin/crictl"
 """Its directory is last on the PATH of `argosy node exec`, so that a real crictl takes precedence."""

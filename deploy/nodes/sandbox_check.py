@@ -12,8 +12,8 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.linux import time_limits, versions
 from argosy.deploy.nodes import node, oci_runtime
 from argosy.deploy.spec.layout import Layout

@@ -13,17 +13,17 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from argosy.base import component_pods
-from argosy.client import Client
+from argosy._base import component_pods
+from argosy._kube.objects import endpoint_slice, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.controllers.common import pod_status, service_pods
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec import replaced_components
 from argosy.deploy.spec.cluster import LOOPBACK, ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import endpoint_slice, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 CATCH_UP_S: Final = 3.0
 """Several times kube-proxy's `minSyncPeriod`."""

@@ -6,7 +6,7 @@ import contextlib
 import json
 from typing import Any
 
-from argosy.base.well_known import NODE_STATUS_FILE
+from argosy._base.well_known import NODE_STATUS_FILE
 
 
 def read_service_statuses(root: str) -> list[dict[str, Any]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 
 
 class RootlessError(UserError):

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.deploy.linux import cgroups
 from argosy.deploy.rootless.errors import RootlessError
 from argosy.deploy.spec.cluster import ClusterConfig

@@ -15,8 +15,9 @@ import signal
 from pathlib import Path
 from typing import Final
 
-from argosy.base import syscalls, well_known
-from argosy.base.processes import read_start_ticks
+from argosy._base import syscalls, well_known
+from argosy._base.files import mounts
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.linux import cgroups, children
 from argosy.deploy.linux.locks import lock_directory
 from argosy.deploy.linux.netns import NETNS_DIR
@@ -25,7 +26,6 @@ from argosy.deploy.rootless import scope, user_namespace
 from argosy.deploy.rootless.errors import RootlessError
 from argosy.deploy.spec import cluster, ownership
 from argosy.deploy.spec.layout import Layout
-from argosy.files import mounts
 
 HOST_RUN_DIR: Final = "/run/.host"
 NGINX_TEMP_DIR: Final = "/var/lib/nginx"

@@ -10,7 +10,7 @@ import os
 import tempfile
 from typing import Final
 
-from argosy.base.well_known import STATE_ROOT
+from argosy._base.well_known import STATE_ROOT
 from argosy.deploy.linux import netns
 from argosy.deploy.nodes import mounting
 from argosy.deploy.rootless import namespaces, user_namespace

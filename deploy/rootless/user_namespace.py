@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.well_known import ROOTLESS_ID_COUNT as ID_COUNT
+from argosy._base import syscalls
+from argosy._base.well_known import ROOTLESS_ID_COUNT as ID_COUNT
 from argosy.deploy.linux import programs
 from argosy.deploy.rootless.errors import RootlessError
 

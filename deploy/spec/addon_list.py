@@ -10,14 +10,14 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Protocol
 
-from argosy.chaos_mesh import api as chaos_mesh
+from argosy._kube.chaos_mesh import api as chaos_mesh
+from argosy._kube.objects import snapshots, storage
+from argosy._kube.objects.endpoint_slice import INGRESS_SLICE_NAMES
 from argosy.control_plane.ingress.gateway import names as gateway
 from argosy.deploy.spec.addon_objects import METRICS_SERVICE, NAMESPACE
 from argosy.deploy.spec.cluster import CHAOS_MESH_FLAG, GATEWAY_FLAG, SNAPSHOTS_FLAG, ClusterConfig
 from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
 from argosy.deploy.spec.processes import REGISTRY_PROGRAM
-from argosy.objects import snapshots, storage
-from argosy.objects.endpoint_slice import INGRESS_SLICE_NAMES
 
 ObjectReference = tuple[str, str, str, str, str]
 """Identifies an API object as (group, version, plural, name, namespace)."""

@@ -9,17 +9,17 @@ import base64
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import ip_family
-from argosy.control_plane.ingress.gateway import names as gateway
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import (
+from argosy._base.ip_families import ip_family
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import (
     BUILT_IN_MANAGER,
     CLIENT_ADDRESSES_ANNOTATION,
     INGRESS_SLICE_NAMES,
     MANAGED_BY_LABEL,
     SERVICE_NAME_LABEL,
 )
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
+from argosy.control_plane.ingress.gateway import names as gateway
 
 ResourceObject = tuple[str, str, str, JsonObject]
 """An API object with its resource, as (group, version, plural, object)."""
@@ -70,7 +70,9 @@ def is_legacy_metrics_object(obj: JsonObject, ca_pem: str) -> bool:
 
 def build_ingress_class() -> ResourceObject:
     """Return the default IngressClass, which `control_plane.ingress` serves."""
-    from argosy.kinds.networking.ingress import DEFAULT_CLASS_ANNOTATION  # imports every kind, which slows the CLI
+    from argosy._kube.kinds.networking.ingress import (
+        DEFAULT_CLASS_ANNOTATION,  # imports every kind, which slows the CLI
+    )
 
     metadata = {"name": "nginx", "annotations": {DEFAULT_CLASS_ANNOTATION: "true"}}
     obj = {"kind": "IngressClass", "metadata": metadata, "spec": {"controller": "argosy.dev/ingress-nginx"}}

@@ -5,8 +5,8 @@ from __future__ import annotations
 import base64
 from typing import TYPE_CHECKING, Any
 
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import context_name
+from argosy._base.ip_families import join_host_port
+from argosy._base.well_known import context_name
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig

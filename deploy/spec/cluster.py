@@ -14,10 +14,12 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
-from argosy import versions
-from argosy.base.errors import UserError
-from argosy.base.ip_families import IpFamily, ip_family, join_host_port
-from argosy.base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag, is_host_root
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.ip_families import IpFamily, ip_family, join_host_port
+from argosy._base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag, is_host_root
+from argosy._kube import versions
+from argosy._kube.versions import releases
 from argosy.deploy.spec import new_members, ownership, restore_marker, shared_addresses
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
@@ -32,8 +34,6 @@ from argosy.deploy.spec.layout import (
 from argosy.deploy.spec.node_names import check_node_name
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.shared_directory import create_state_dir
-from argosy.files import atomic_file
-from argosy.versions import releases
 
 LOOPBACK: Final = "127.0.0.1"
 YEAR_S: Final = 365 * 86400.0
@@ -246,7 +246,7 @@ class ClusterConfig:
     feature_gates: tuple[str, ...] = ()
     """The gates that differ from the defaults of that version and of `created_by`, as sorted NAME=BOOL."""
     created_by: str = versions.RELEASE
-    """The Argosy release that created the cluster, whose behavior it keeps (`argosy.versions.releases`)."""
+    """The Argosy release that created the cluster, whose behavior it keeps (`argosy._kube.versions.releases`)."""
     former_version_nodes: tuple[str, ...] = ()
     """The nodes that still boot with the version before `kubernetes_version`, until `argosy upgrade` finishes."""
     image_cache: bool = False

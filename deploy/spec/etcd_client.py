@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._wire.rpc import Tls
 from argosy.deploy.spec.layout import Layout
-from argosy.wire.rpc import Tls
 
 
 def load_client_tls(layout: Layout) -> Tls:

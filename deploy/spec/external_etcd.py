@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
+from argosy._wire.loopback import is_loopback
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.cluster import ConfigError
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, LAN_CIDR, Layout
-from argosy.wire.loopback import is_loopback
 
 CONNECT_TIMEOUT_S: Final = 3.0
 
@@ -82,9 +82,9 @@ def read_key(urls: Sequence[str], files: EtcdTlsFiles, key: bytes) -> bytes:
     """Return a key's value, or b"" if it is absent. Raises ConfigError if no member responds with a quorum."""
     import asyncio
 
-    from argosy.pb import etcd_pb2 as pb
-    from argosy.wire.http2.network import Http2Network
-    from argosy.wire.rpc import RpcError, Tls
+    from argosy._base.pb import etcd_pb2 as pb
+    from argosy._wire.http2.network import Http2Network
+    from argosy._wire.rpc import RpcError, Tls
 
     tls = Tls.load(files.ca, files.certificate, files.key) if files.ca else None
     request = pb.RangeRequest(key=key).SerializeToString()
@@ -110,7 +110,7 @@ def read_key(urls: Sequence[str], files: EtcdTlsFiles, key: bytes) -> bytes:
 
 def install_tls_files(layout: Layout, files: EtcdTlsFiles) -> None:
     """Copy the given files to where the API servers read them. Raises OSError."""
-    from argosy.wire.pki import write_file
+    from argosy._wire.pki import write_file
 
     wanted = (("-ca.crt", files.ca, 0o644), (".crt", files.certificate, 0o644), (".key", files.key, 0o600))
     for suffix, path, mode in wanted:

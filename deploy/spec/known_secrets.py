@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 
+from argosy._diagnosis.recording import secret_history
 from argosy.deploy.spec.layout import Layout
-from argosy.recording import secret_history
 
 
 def load_secret_values(layout: Layout) -> None:

@@ -13,8 +13,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import IPV4
-from argosy.base.well_known import (
+from argosy._base.ip_families import IPV4
+from argosy._base.well_known import (
     IMAGE_STORE_DIR,
     LOGS_ROOT,
     RUN_ROOT,
@@ -287,9 +287,9 @@ class Layout:
     node_secret_history_dir = Entries(STATE, "nodes/*/var/lib/kubelet/secret-history")
     """What `secret_history_dir` is on a joined machine. Its key has the same path with `.key`."""
     recording_dir = Entry(STATE, "recording")
-    """The directory of the recording in progress (argosy.recording)."""
+    """The directory of the recording in progress (argosy._diagnosis.recording)."""
     secret_history_dir = Entry(STATE, "secret-history")
-    """The encrypted values that Secrets have had, for redaction (argosy.recording.secret_history)."""
+    """The encrypted values that Secrets have had, for redaction (argosy._diagnosis.recording.secret_history)."""
     images_dir = Entry(STATE, "images")
     """The directory of the image archives that are loaded into the cluster's nodes."""
     loaded_images_dir = Entry(STATE, "images/loaded", holds="the loaded images")
@@ -352,7 +352,9 @@ class Layout:
     """The nginx configuration and certificates of the ingress on the control plane with this number."""
 
     def fault_controls_file(self, process: str) -> str:
-        """Return the file through which faults reach a process's clock and disk (argosy.daemon.fault_controls)."""
+        """Return the file through which faults reach a process's clock and disk
+        (argosy._servers.daemon.fault_controls).
+        """
         return f"{self.fault_controls_path(process)}.ctl"
 
     def hold_file(self, process: str) -> str:

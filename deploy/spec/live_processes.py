@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from argosy.base import portable_processes, syscalls
-from argosy.base.processes import read_start_ticks
+from argosy._base import portable_processes, syscalls
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.linux import children
 from argosy.deploy.spec.layout import Layout
 

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import LOGS_ROOT
+from argosy._base.files import atomic_file, mounts
+from argosy._base.well_known import LOGS_ROOT
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file, mounts
 
 REMOVED_MARKER_FILE: Final = "removed"
 """The marker file in the log directory of a removed cluster."""
@@ -46,8 +46,8 @@ def redact_secret_values(layout: Layout) -> None:
     """
     if not os.path.isdir(layout.secret_history_dir) and not layout.find_paths(Layout.node_secret_history_dir):
         return
+    from argosy._diagnosis.recording.secret_values import known
     from argosy.deploy.spec.known_secrets import try_load_secret_values
-    from argosy.recording.secret_values import known
 
     try_load_secret_values(layout.name)
     for path in (Path(directory, name) for directory, names in _walk(layout) for name in names):

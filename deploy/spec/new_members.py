@@ -9,8 +9,8 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 
+from argosy._base.files import atomic_file
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 
 def record_new_members(layout: Layout, before: Mapping[str, bool], after: Mapping[str, bool]) -> None:

@@ -9,8 +9,8 @@ import contextlib
 import itertools
 from typing import Final
 
+from argosy._kube.objects import durations
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
-from argosy.objects import durations
 
 GRACE_PERIOD_FLAG: Final = "--shutdown-grace-period"
 BY_PRIORITY_FLAG: Final = "--shutdown-grace-period-by-pod-priority"

@@ -18,10 +18,10 @@ import os
 from collections.abc import Collection
 from typing import Any, Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.files import atomic_file
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.spec import log_directory, restore_marker
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 CREATING: Final = Layout.creating_record.pattern
 CREATED: Final = Layout.created_record.pattern

@@ -6,7 +6,7 @@ import ipaddress
 import re
 from dataclasses import dataclass
 
-from argosy.base.ip_families import format_url_host
+from argosy._base.ip_families import format_url_host
 
 _MAPPING_PATTERN = re.compile(
     r"(?:(?P<address>[0-9.]+|\[[0-9A-Fa-f:]+\]):)?(?P<host>[0-9]{0,9}):(?P<port>[0-9]{1,9})"

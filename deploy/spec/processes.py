@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import IPV6, is_ip_address, join_host_port
-from argosy.base.well_known import HOLLOW_LABEL
+from argosy._base.ip_families import IPV6, is_ip_address, join_host_port
+from argosy._base.well_known import HOLLOW_LABEL
 from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig

@@ -11,9 +11,9 @@ from typing import Final
 
 import msgspec
 
-from argosy.base.component_pods import WorkloadState, list_replaced
+from argosy._base.component_pods import WorkloadState, list_replaced
+from argosy._base.files import atomic_file
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 FILE_NAME: Final = Layout.replaced_components_file.pattern
 """The name of the record in the state directory, and of the copy that each node's proxy reads."""

@@ -13,9 +13,9 @@ import os
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 
+from argosy._base.files import atomic_file, open_files
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file, open_files
 
 
 @dataclass(frozen=True)

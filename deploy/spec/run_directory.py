@@ -9,10 +9,10 @@ import contextlib
 import os
 from pathlib import Path
 
-from argosy.base.processes import read_start_ticks
+from argosy._base.files import atomic_file
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 
 def create_run_dir(layout: Layout) -> None:
@@ -31,7 +31,7 @@ def clear_earlier_boot(layout: Layout) -> None:
     """
     if _read_boot(layout) in ("", _identify_boot()) or netns.is_unix_socket_open(layout.control_socket):
         return
-    from argosy.files import mounts
+    from argosy._base.files import mounts
 
     records = (layout.children_file, layout.starting_file, layout.pid_file, layout.component_pids_file)
     for path in (*records, layout.chaos_dir, layout.fault_controls_dir, layout.boot_file):

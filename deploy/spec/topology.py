@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from argosy.base.ip_families import IPV4, IPV6, join_host_port
+from argosy._base.ip_families import IPV4, IPV6, join_host_port
 from argosy.deploy.spec import external_etcd, shared_addresses
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import (

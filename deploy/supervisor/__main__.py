@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import sys
 
-from argosy import logs
-from argosy.daemon.flags import parse
+from argosy._base import logs
+from argosy._servers.daemon.flags import parse
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout

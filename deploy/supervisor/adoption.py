@@ -9,12 +9,12 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.files import atomic_file
 from argosy.deploy.linux import children
 from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.unit import Unit
-from argosy.files import atomic_file
 
 log = logs.get("deploy.adoption")
 

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig

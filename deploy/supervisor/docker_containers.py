@@ -10,8 +10,9 @@ import asyncio
 from functools import partial
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import UserError, describe_error
+from argosy._base import logs
+from argosy._base.errors import UserError, describe_error
+from argosy._kube.objects.errors import ApiError
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.host_access import network_holder
 from argosy.deploy.network import docker_names, shared_bridge
@@ -20,7 +21,6 @@ from argosy.deploy.network.docker_names import Addresses
 from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import peer_clusters
-from argosy.objects.errors import ApiError
 
 log = logs.get("deploy.docker_containers")
 

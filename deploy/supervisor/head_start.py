@@ -16,11 +16,11 @@ import socket
 import sys
 from typing import Final
 
-from argosy.base import lazy_dataclasses
-from argosy.daemon import fast_imports
-from argosy.daemon import fork as forked
+from argosy._base import lazy_dataclasses
+from argosy._servers.daemon import fast_imports
+from argosy._servers.daemon import fork as forked
 
-_SHARED_MODULES: Final = ("argosy.deploy.supervisor.status", "argosy.client", "argosy.wire.http2.network")
+_SHARED_MODULES: Final = ("argosy.deploy.supervisor.status", "argosy._sdk.client", "argosy._wire.http2.network")
 """Modules that both the supervisor and the zygote need, imported once before the fork."""
 
 

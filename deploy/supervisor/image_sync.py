@@ -15,14 +15,14 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import UserError
+from argosy._base import logs
+from argosy._base.errors import UserError
+from argosy._base.tasks import background
 from argosy.deploy.images import catalog, node_sync
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.lifecycle.crash_safety import losses
 from argosy.deploy.nodes import initial_images, node
 from argosy.deploy.spec.layout import Layout
-from argosy.tasks import background
 
 CHECK_PERIOD_S: Final = 5.0
 MAX_BACKOFF_S: Final = 300.0

@@ -10,9 +10,9 @@ import socket
 from collections.abc import Iterable, Mapping
 from dataclasses import astuple
 
-from argosy import logs
-from argosy.base.errors import UserError
-from argosy.base.ip_families import join_host_port
+from argosy._base import logs
+from argosy._base.errors import UserError
+from argosy._base.ip_families import join_host_port
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.spec.topology import Listener

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.recording.file_format import RecordingLine
+from argosy._diagnosis.recording.file_format import RecordingLine
 
 MAX_BYTES_PER_POLL: Final = 128 << 10
 """The most bytes read from one log per poll. Earlier output is skipped."""

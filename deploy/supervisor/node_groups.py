@@ -17,22 +17,22 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import logs
-from argosy.base.errors import UserError, describe_error
+from argosy._base import logs
+from argosy._base.errors import UserError, describe_error
+from argosy._base.host import architecture, real_host
+from argosy._base.tasks import background
+from argosy._kube.objects import generate, quantity
+from argosy._kube.scheduling.taints import parse_taint
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Server
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, NodeGroupConfig
 from argosy.deploy.spec.layout import MAX_MEMBERS, Layout
 from argosy.deploy.supervisor import config_change
 from argosy.deploy.supervisor.node_groups_service import NodeGroupError, build_rpc_methods
 from argosy.deploy.supervisor.unit import CRASH_LOOP_RESTARTS, Unit, UnitState
-from argosy.host import architecture, real_host
-from argosy.objects import generate, quantity
-from argosy.scheduling.taints import parse_taint
-from argosy.tasks import background
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Server
 
 if TYPE_CHECKING:
-    from argosy.pb import node_groups_pb2 as pb
+    from argosy._base.pb import node_groups_pb2 as pb
 
 log = logs.get("deploy.node_groups")
 
@@ -190,7 +190,7 @@ class LocalNodeGroups:
         return unit is not None and unit.state is UnitState.RUNNING
 
     def _instance(self, item: NodeConfig) -> pb.Instance:
-        from argosy.pb import node_groups_pb2 as pb
+        from argosy._base.pb import node_groups_pb2 as pb
 
         instance = pb.Instance(name=item.name, provider_id=item.provider_id, state=pb.Instance.CREATING)
         unit = self._units.get(item.name)

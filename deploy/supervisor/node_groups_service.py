@@ -12,9 +12,9 @@ from typing import Any, Final, Protocol
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy.base.errors import UserError
-from argosy.pb import node_groups_pb2 as pb
-from argosy.wire.rpc import Call, Code, Methods, RpcError, Unary
+from argosy._base.errors import UserError
+from argosy._base.pb import node_groups_pb2 as pb
+from argosy._wire.rpc import Call, Code, Methods, RpcError, Unary
 
 METHOD_PREFIX: Final = "/argosy.v1.NodeGroups/"
 

@@ -13,15 +13,15 @@ import os
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.objects.errors import ApiError
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.linux import cgroups, netns
 from argosy.deploy.nodes import disks, loop_devices
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import config_change
-from argosy.objects.errors import ApiError
-from argosy.tasks import background
 
 log = logs.get("deploy.node_removal")
 

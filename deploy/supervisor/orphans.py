@@ -11,8 +11,8 @@ import os
 import signal
 from collections.abc import Collection, Iterable, Sequence
 
-from argosy import logs
-from argosy.base.processes import read_start_ticks
+from argosy._base import logs
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout

@@ -7,8 +7,8 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
-from argosy.base.errors import UserError
-from argosy.daemon.flags import FAULT_CONTROLS_FLAG
+from argosy._base.errors import UserError
+from argosy._servers.daemon.flags import FAULT_CONTROLS_FLAG
 from argosy.deploy.config import loopback_registries
 from argosy.deploy.linux import children, locks
 from argosy.deploy.linux.files import write_private

@@ -10,10 +10,11 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import UserError, describe_error
-from argosy.base.ip_families import IPV4, ip_family
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.errors import UserError, describe_error
+from argosy._base.ip_families import IPV4, ip_family
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.control_plane.dns.corefile.config_maps import CUSTOM_CONFIG_MAP, NAMESPACE
 from argosy.deploy.lifecycle import bring_up, cluster_nodes
 from argosy.deploy.linux import locks
@@ -23,7 +24,6 @@ from argosy.deploy.nodes.services import read_service_statuses
 from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import node_addresses
-from argosy.objects.errors import ApiError
 
 log = logs.get("deploy.peer_clusters")
 

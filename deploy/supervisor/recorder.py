@@ -17,17 +17,17 @@ from typing import Final
 
 import msgspec
 
+from argosy._base.tasks import background
+from argosy._diagnosis.recording import control_socket
+from argosy._diagnosis.recording.file_format import RecordingLine, encode_line
+from argosy._diagnosis.recording.part import PartWriter
+from argosy._diagnosis.recording.recording_dir import LOGS_PART, MACHINE_PART
 from argosy.deploy.linux import cgroups
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.log_tails import ContainerLogTailer
 from argosy.deploy.supervisor.unit import Unit
-from argosy.recording import control_socket
-from argosy.recording.file_format import RecordingLine, encode_line
-from argosy.recording.part import PartWriter
-from argosy.recording.recording_dir import LOGS_PART, MACHINE_PART
-from argosy.tasks import background
 
 LOG_POLL_PERIOD_S: Final = 1.0
 POLLS_PER_SERVICE_CHECK: Final = 2
@@ -90,7 +90,7 @@ class Recorder:
             self._begin()
 
     def _begin(self) -> None:
-        from argosy.deploy.chaos import fault, fault_recording, inject
+        from argosy.deploy.faults import fault, fault_recording, inject
 
         with contextlib.suppress(fault.FaultError):
             for item in inject.list_active_faults(self._layout):

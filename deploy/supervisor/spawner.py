@@ -10,10 +10,10 @@ import asyncio
 import socket
 from collections.abc import Mapping, Sequence
 
-from argosy import logs
-from argosy.daemon import fault_controls
-from argosy.daemon import fork as forked
-from argosy.daemon.flags import FAULT_CONTROLS_FLAG
+from argosy._base import logs
+from argosy._servers.daemon import fault_controls
+from argosy._servers.daemon import fork as forked
+from argosy._servers.daemon.flags import FAULT_CONTROLS_FLAG
 from argosy.deploy.linux import children
 from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.nodes import node

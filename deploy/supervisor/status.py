@@ -15,8 +15,10 @@ import ssl
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy.base import portable_processes, syscalls
-from argosy.base.processes import read_stat
+from argosy._base import portable_processes, syscalls
+from argosy._base.host import RealClock
+from argosy._base.processes import read_stat
+from argosy._wire.renewed_tls import file_versions
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.nodes import containerd
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
@@ -24,8 +26,6 @@ from argosy.deploy.spec.cluster import NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.deploy.spec.processes import TlsProbe
 from argosy.deploy.supervisor.unit import BACKOFF_RESET_S, UnitState
-from argosy.host import RealClock
-from argosy.wire.renewed_tls import file_versions
 
 if TYPE_CHECKING:
     from argosy.deploy.supervisor.supervisor import Supervisor
@@ -37,7 +37,7 @@ _HAS_EXPIRED: Final = 10
 """OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED."""
 LOG_TAIL_BYTES: Final = 64 << 10
 ERROR_LINE_PATTERN: Final = re.compile(r"\S+ \S+ E (.*)")
-"""Matches an error line in the format of `argosy.logs`."""
+"""Matches an error line in the format of `argosy._base.logs`."""
 TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
 

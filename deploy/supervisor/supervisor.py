@@ -20,9 +20,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import logs, versions
-from argosy.base.ip_families import IPV6
-from argosy.daemon.flags import option
+from argosy._base import logs
+from argosy._base.files.log_rotation import rotate_if_too_large
+from argosy._base.host import real_host
+from argosy._base.ip_families import IPV6
+from argosy._base.tasks import background
+from argosy._kube import versions
+from argosy._servers.daemon.flags import option
 from argosy.deploy.images.pull_cache.proxies import CacheProxies
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.crash_safety import disk_losses, losses, stopped_files
@@ -46,9 +50,6 @@ from argosy.deploy.supervisor.recorder import Recorder
 from argosy.deploy.supervisor.spawner import Spawner
 from argosy.deploy.supervisor.unit import Unit, UnitHooks
 from argosy.deploy.supervisor.zygote import Zygote
-from argosy.files.log_rotation import rotate_if_too_large
-from argosy.host import real_host
-from argosy.tasks import background
 
 if TYPE_CHECKING:
     from argosy.deploy.supervisor.components.publisher import ComponentPublisher
@@ -419,7 +420,7 @@ class Supervisor:
         """
         if not os.path.isdir(self.layout.chaos_dir):
             return
-        from argosy.deploy.chaos import fault, links
+        from argosy.deploy.faults import fault, links
 
         try:
             links.reapply_link_faults(self.layout, self.config)

@@ -20,9 +20,9 @@ import subprocess
 import sys
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.descriptors import wait_readable
-from argosy.base.well_known import cluster_name_flag
+from argosy._base import syscalls
+from argosy._base.descriptors import wait_readable
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux import cgroup_moves, children
 from argosy.deploy.linux.children import RunningProcess

@@ -15,10 +15,10 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.tasks import background
 from argosy.deploy.linux.children import RunningProcess
-from argosy.tasks import background
 
 INITIAL_BACKOFF_S: Final = 0.1
 MAX_BACKOFF_S: Final = 10.0

@@ -33,11 +33,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import Final, NoReturn
 
-from argosy.base import syscalls
-from argosy.base.descriptors import wait_readable
-from argosy.base.processes import read_start_ticks
-from argosy.daemon import fork as forked
-from argosy.daemon.fast_imports import hide_system_ca_certs
+from argosy._base import syscalls
+from argosy._base.descriptors import wait_readable
+from argosy._base.processes import read_start_ticks
+from argosy._servers.daemon import fork as forked
+from argosy._servers.daemon.fast_imports import hide_system_ca_certs
 from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.children import RunningProcess, SpawnError
 from argosy.deploy.nodes import boot
@@ -49,7 +49,7 @@ MAX_MESSAGE_BYTES: Final = 1 << 16
 MAX_FDS: Final = 16
 BOOT_MODULE: Final = "argosy.deploy.nodes.boot"
 NODE_MODULES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.node_agent.init")
-IMPORTED_ON_DEMAND: Final = ("encodings.idna", "argosy.sdk.pods", "argosy.sdk.process")
+IMPORTED_ON_DEMAND: Final = ("encodings.idna", "argosy._sdk.pods", "argosy._sdk.process")
 """Modules that most forks would otherwise import for themselves, on first use."""
 
 

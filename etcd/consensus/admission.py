@@ -40,7 +40,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass
 from enum import Enum
 
-from argosy import logs
+from argosy._base import logs
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.membership import Membership
 from argosy.etcd.consensus.raft import Raft

@@ -23,8 +23,9 @@ from dataclasses import dataclass
 
 import msgspec
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.host import Clock
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.state.alarms import RULES_BY_FAILURE_CODE, find_violated_rule
@@ -35,7 +36,6 @@ from argosy.etcd.state.machine import (
     Waiter,
     unwrap_user_command,
 )
-from argosy.host import Clock
 
 log = logs.get("etcd.batch")
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.config import Config
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.state.machine import CommandKind, StateMachine
-from argosy.pb import etcd_pb2 as pb
 
 
 class ClientUrlPublisher:

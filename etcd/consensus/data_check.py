@@ -24,7 +24,9 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Rng
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd import errors
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.membership import Membership
@@ -34,8 +36,6 @@ from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.state import hashing
 from argosy.etcd.state.machine import DIVERGENCE_ALARM, CommandKind, StateMachine
-from argosy.host import Rng
-from argosy.pb import etcd_pb2 as pb
 
 log = logs.get("etcd.data_check")
 

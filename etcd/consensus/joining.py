@@ -6,14 +6,14 @@ import asyncio
 import hashlib
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.host import Host
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import PeerTlsContexts, PeerTransport, TcpPeerTransport
 from argosy.etcd.state.members import MemberEntry
 from argosy.etcd.storage.identity import IdentityFile, MemberIdentity, read_member_identity
-from argosy.host import Host
 
 log = logs.get("etcd.joining")
 

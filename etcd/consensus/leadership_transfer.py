@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.etcd import errors
 from argosy.etcd.consensus.membership import Membership
 from argosy.etcd.consensus.raft import Raft

@@ -12,13 +12,13 @@ import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock
 from argosy.etcd.consensus.peer_requests import PeerRequests
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.reads import LinearizableReads
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.state.leases import LeaseDeadlines, LeaseTable
-from argosy.host import Clock
 
 log = logs.get("etcd.lease_keeper")
 

@@ -20,7 +20,7 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
-from argosy import logs
+from argosy._base import logs
 from argosy.etcd import errors
 from argosy.etcd.config import peer_url_to_address
 from argosy.etcd.consensus import messages

@@ -9,7 +9,7 @@ argosy.etcd.consensus.data_check then raises the alarm on the other members.
 
 from __future__ import annotations
 
-from argosy import logs
+from argosy._base import logs
 from argosy.etcd.consensus import batch
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.syncobj import COMMAND_ENTRY_TYPE

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._wire.metrics.histogram import Histogram
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import PeerTraffic, PeerTransport
-from argosy.host import Clock
-from argosy.wire.histogram import Histogram
 
 PROBE_PERIOD_S: Final = 5.0
 RTT_BUCKETS_S: Final = tuple(0.0001 * 2**power for power in range(16))

@@ -6,12 +6,12 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Sequence
 
+from argosy._base.host import Clock
 from argosy.etcd import errors
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.read_index import READ_TIMEOUT_S, fail_with_timeout
 from argosy.etcd.errors import EtcdError
-from argosy.host import Clock
 
 MEMBER_TIMEOUT_S = 1.0
 """How long `request_from_members` waits for a member."""

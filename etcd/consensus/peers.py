@@ -17,12 +17,12 @@ from typing import Any, Protocol
 
 import msgspec
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.tasks import background
+from argosy._wire.renewed_tls import ReloadingTlsContext
 from argosy.etcd.consensus import messages
 from argosy.etcd.state.members import PeerContact
-from argosy.tasks import background
-from argosy.wire.renewed_tls import ReloadingTlsContext
 
 log = logs.get("etcd.peers")
 

@@ -15,12 +15,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from argosy._base.host import Clock
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import PeerSender
 from argosy.etcd.consensus.syncobj import RaftEngine, RaftNode
 from argosy.etcd.consensus.timeouts import LEADER_LEASE_HEARTBEATS
 from argosy.etcd.storage.wal import Wal
-from argosy.host import Clock
 
 
 @dataclass(frozen=True)

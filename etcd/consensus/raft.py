@@ -10,7 +10,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.fan_out import ReplicationFanOut
 from argosy.etcd.consensus.peers import PeerSender
@@ -28,7 +29,6 @@ from argosy.etcd.consensus.syncobj import (
     alias_property,
 )
 from argosy.etcd.storage.wal import WalFailed
-from argosy.host import Host
 
 log = logs.get("etcd.raft")
 

@@ -25,12 +25,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from argosy._base.host import Clock
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import PeerSender
 from argosy.etcd.consensus.syncobj import DENIED, RaftEngine, RaftNode
 from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE, RESTORED_INDEX, RESTORED_TERM, LogEntry
 from argosy.etcd.storage.wal import Wal
-from argosy.host import Clock
 
 MAX_UNANSWERED_HEARTBEATS = 4.5
 """How many heartbeats a follower with nothing new to report leaves unanswered. A leader gives up after 20."""

@@ -13,8 +13,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
 from argosy.etcd import errors
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages

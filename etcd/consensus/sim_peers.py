@@ -11,12 +11,12 @@ import asyncio
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from argosy import logs
+from argosy._base import logs
+from argosy._wire.memory import MemoryCall, MemoryHost, MemoryServer
+from argosy._wire.rpc import Code, Methods, RpcError
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import PeerTraffic
 from argosy.etcd.state.members import PeerContact
-from argosy.wire.memory import MemoryCall, MemoryHost, MemoryServer
-from argosy.wire.rpc import Code, Methods, RpcError
 
 log = logs.get("etcd.sim_peers")
 

@@ -24,11 +24,11 @@ from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
+from argosy._base.host import Host, Rng
 from argosy.etcd.consensus.timeouts import CHECK_QUORUM_HEARTBEATS, LINK_LOST_TIMEOUT_FRACTION, election_settings
 from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE, LogEntry
 from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal
-from argosy.host import Host, Rng
 
 # Importing pysyncobj patches the socket module with a Windows-only function, even on Linux. Undo that, or it would
 # break address conversion in this process and in every process forked from it.

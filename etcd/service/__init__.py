@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from argosy._base.pb import election_pb2, etcd_pb2, lock_pb2
+from argosy._wire.grpc_health import HealthService
+from argosy._wire.grpc_reflection import ReflectionService
+from argosy._wire.rpc import Methods
 from argosy.etcd.service import learner
 from argosy.etcd.service.access import AccessControl
 from argosy.etcd.service.auth import AuthService
@@ -17,10 +21,6 @@ from argosy.etcd.service.require_leader import LeaderGuard
 from argosy.etcd.service.restricted import add_permission_checks
 from argosy.etcd.service.store import EtcdBackend
 from argosy.etcd.service.watch import WatchService
-from argosy.pb import election_pb2, etcd_pb2, lock_pb2
-from argosy.wire.grpc_health import HealthService
-from argosy.wire.grpc_reflection import ReflectionService
-from argosy.wire.rpc import Methods
 
 GRPC_OVERHEAD_BYTES = 512 << 10
 """How much a gRPC message may exceed the request size limit. A longer message is rejected unread."""

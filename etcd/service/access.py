@@ -13,14 +13,14 @@ from functools import lru_cache
 
 from google.protobuf.message import DecodeError
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
+from argosy._wire.rpc import Call
 from argosy.etcd import errors
 from argosy.etcd.service.store import EtcdBackend
 from argosy.etcd.state.alarms import AlarmRule, find_violated_rule
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.state.users import AuthStore
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
-from argosy.wire.rpc import Call
 
 
 class AccessControl:
@@ -129,7 +129,7 @@ def _common_name(certificate: bytes) -> str:
     """Return the common name of a client certificate that TLS has already verified."""
     from cryptography import x509
 
-    from argosy.wire import pki
+    from argosy._wire import pki
 
     subject = pki.read_subject(x509.load_pem_x509_certificate(certificate))
     names = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)

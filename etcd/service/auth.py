@@ -8,6 +8,9 @@ from typing import Final
 
 from google.protobuf.message import Message
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
+from argosy._wire.rpc import Call, Methods, Unary
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
@@ -15,9 +18,6 @@ from argosy.etcd.service.passwords import PasswordHasher
 from argosy.etcd.service.store import EtcdBackend, parse_request, to_rpc_error
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.state.tokens import hash_token
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
-from argosy.wire.rpc import Call, Methods, Unary
 
 TOKEN_BYTES: Final = 16
 MAX_LOGIN_ATTEMPTS: Final = 5

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from google.protobuf.message import Message
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Call, Methods
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.store import EtcdBackend, MemberInfo, parse_request, to_rpc_error
 from argosy.etcd.state.members import (
@@ -14,8 +16,6 @@ from argosy.etcd.state.members import (
     MemberChange,
     validate_peer_urls,
 )
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Call, Methods
 
 
 class ClusterService:

@@ -13,13 +13,13 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.tasks import background
+from argosy._wire.rpc import Call, RpcError
 from argosy.etcd import errors
 from argosy.etcd.service.kv import KvService
 from argosy.etcd.service.lease import LeaseService
 from argosy.etcd.service.store import EtcdBackend, to_rpc_error
-from argosy.pb import etcd_pb2 as pb
-from argosy.tasks import background
-from argosy.wire.rpc import Call, RpcError
 
 DEFAULT_LEASE_TTL_S: Final = 60
 """The TTL of the lease that is granted when the caller supplies none."""

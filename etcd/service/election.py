@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 
+from argosy._base.pb import election_pb2 as pb
+from argosy._base.pb import etcd_pb2
+from argosy._wire.rpc import Call, Code, Methods, RpcError
 from argosy.etcd.service.contenders import ContenderQueue, txn_if_owner
 from argosy.etcd.service.store import parse_request
-from argosy.pb import election_pb2 as pb
-from argosy.pb import etcd_pb2
-from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class ElectionService:

@@ -10,6 +10,8 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Call, Methods
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
 from argosy.etcd.service.store import EtcdBackend, parse_request, parse_request_with, to_rpc_error
@@ -17,8 +19,6 @@ from argosy.etcd.state import range as ranges
 from argosy.etcd.state import write_requests
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.state.permissions import check_txn_permission
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Call, Methods
 
 
 class KvService:

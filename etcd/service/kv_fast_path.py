@@ -20,6 +20,9 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.tasks import background
+from argosy._wire.rpc import Code, Direct, Metadata, Responder
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service import require_leader
@@ -27,9 +30,6 @@ from argosy.etcd.service.store import EtcdBackend, to_rpc_error
 from argosy.etcd.state import range as ranges
 from argosy.etcd.state import write_requests
 from argosy.etcd.state.machine import CommandKind
-from argosy.pb import etcd_pb2 as pb
-from argosy.tasks import background
-from argosy.wire.rpc import Code, Direct, Metadata, Responder
 
 RANGE_METHOD: Final = "/etcdserverpb.KV/Range"
 

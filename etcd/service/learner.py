@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable
 from typing import Final
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Call, Methods, Stream, Unary
 from argosy.etcd import errors
 from argosy.etcd.service.store import EtcdBackend, failing_stream, parse_request, to_rpc_error
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Call, Methods, Stream, Unary
 
 _SERVED: Final = ("/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot")
 _GRPC_PREFIX: Final = "/grpc."

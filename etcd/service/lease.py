@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import AsyncIterator
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Call, Methods
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
@@ -12,8 +14,6 @@ from argosy.etcd.service.store import EtcdBackend, parse_request, to_rpc_error
 from argosy.etcd.state.leases import MAX_TTL_S
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.state.permissions import check_lease_keys_readable, check_lease_permission
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Call, Methods
 
 
 class LeaseService:

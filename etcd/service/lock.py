@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from argosy._base.pb import etcd_pb2, lock_pb2
+from argosy._wire.rpc import Call, Code, Methods, RpcError
 from argosy.etcd.errors import UNKNOWN
 from argosy.etcd.service.contenders import ContenderQueue
 from argosy.etcd.service.kv import KvService
 from argosy.etcd.service.store import parse_request
-from argosy.pb import etcd_pb2, lock_pb2
-from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class LockService:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Call, Code, Methods, RpcError
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
 from argosy.etcd.service.store import ETCD_VERSION, EtcdBackend, alarm_name, parse_request, to_rpc_error
@@ -11,8 +13,6 @@ from argosy.etcd.snapshot_file.buckets import MemberRecord
 from argosy.etcd.snapshot_file.save import stream_snapshot
 from argosy.etcd.state import hashing
 from argosy.etcd.state.machine import CommandKind, encode_alarm_response
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class MaintenanceService:

@@ -11,8 +11,8 @@ import hashlib
 import hmac
 from typing import Final
 
+from argosy._base.host import Rng
 from argosy.etcd import errors
-from argosy.host import Rng
 
 MAX_CONCURRENT_HASHES: Final = 2
 MAX_QUEUED_HASHES: Final = 256

@@ -11,10 +11,10 @@ import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
 from typing import Final, cast
 
+from argosy._base.tasks import background
+from argosy._wire.rpc import Call, Methods, Stream, Unary
 from argosy.etcd import errors
 from argosy.etcd.service.store import EtcdBackend, to_rpc_error
-from argosy.tasks import background
-from argosy.wire.rpc import Call, Methods, Stream, Unary
 
 REQUIRE_LEADER_KEY: Final = "hasleader"
 REQUIRE_LEADER_VALUE: Final = "true"

@@ -9,10 +9,10 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
 from typing import Final, cast
 
+from argosy._wire.rpc import Call, Methods, Stream, Unary
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
 from argosy.etcd.service.store import to_rpc_error
-from argosy.wire.rpc import Call, Methods, Stream, Unary
 
 _ROOT: Final = {
     "/etcdserverpb.Maintenance/": ("Defragment", "Hash", "HashKV", "MoveLeader", "Downgrade", "Snapshot"),

@@ -10,6 +10,11 @@ from typing import Protocol, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
+from argosy._base.host import Clock, Rng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.metrics.histogram import Histogram
+from argosy._wire.rpc import Code, RpcError
+from argosy._wire.served_calls import ServerCallStats
 from argosy.etcd import errors
 from argosy.etcd.config import RequestLimits
 from argosy.etcd.errors import EtcdError
@@ -19,11 +24,6 @@ from argosy.etcd.state.members import MemberChange
 from argosy.etcd.state.tokens import AuthTokens
 from argosy.etcd.state.watch_hub import WatchHub
 from argosy.etcd.storage.sync_times import WalLatencyMetrics
-from argosy.host import Clock, Rng
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.histogram import Histogram
-from argosy.wire.rpc import Code, RpcError
-from argosy.wire.served_calls import ServerCallStats
 
 ETCD_VERSION = "3.5.21"
 """The etcd version reported to clients, which use it to detect features such as reliable progress requests."""

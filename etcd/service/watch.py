@@ -8,13 +8,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Call, Code, Methods, RpcError
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.access import AccessControl
 from argosy.etcd.service.store import EtcdBackend, parse_request, to_rpc_error
 from argosy.etcd.state.watch_hub import WatchStream
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class WatchService:

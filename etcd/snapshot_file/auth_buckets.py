@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import stored_pb2, users_pb2
 from argosy.etcd.snapshot_file.bolt_reader import InvalidBoltFileError
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import stored_pb2, users_pb2
 
 AUTH_BUCKET: Final = b"auth"
 USERS_BUCKET: Final = b"authUsers"

@@ -9,8 +9,8 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 
+from argosy._base.host import File
 from argosy.etcd.snapshot_file import bolt
-from argosy.host import File
 
 _META_BYTES = bolt.PAGE_HEADER.size + bolt.META_BODY.size + bolt.CHECKSUM.size
 _MIN_PAGE_BYTES, _MAX_PAGE_BYTES = 1 << 10, 1 << 16

@@ -11,11 +11,11 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import stored_pb2
 from argosy.etcd.snapshot_file import auth_buckets
 from argosy.etcd.snapshot_file.bolt_writer import Bucket
 from argosy.etcd.state.machine import build_alarm_member
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import stored_pb2
 
 ALARM_BUCKET: Final = b"alarm"
 KEY_BUCKET: Final = b"key"

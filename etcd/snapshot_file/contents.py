@@ -9,13 +9,13 @@ from dataclasses import dataclass
 
 from google.protobuf.message import DecodeError
 
+from argosy._base.host import File
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import stored_pb2
 from argosy.etcd.snapshot_file import auth_buckets, buckets
 from argosy.etcd.snapshot_file.bolt_reader import BoltReader, InvalidBoltFileError
 from argosy.etcd.state.key_version import KeyVersion
 from argosy.etcd.state.machine import DIVERGENCE_ALARM
-from argosy.host import File
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import stored_pb2
 
 _DIGEST_BYTES = hashlib.sha256().digest_size
 _SECTOR_BYTES = 512

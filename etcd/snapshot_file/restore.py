@@ -11,7 +11,8 @@ from __future__ import annotations
 
 from contextlib import closing
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Disk
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.syncobj import EMPTY_ENTRY
 from argosy.etcd.snapshot_file.contents import BadSnapshotFile, SnapshotFileContents, ValueEditor
@@ -21,7 +22,6 @@ from argosy.etcd.storage.manifest import ManifestFile
 from argosy.etcd.storage.snapshot import EXTENDED_FORMAT, PLAIN_FORMAT, SnapshotHeader, write_snapshot
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.writers import DiskJob, DoneCallback
-from argosy.host import Disk
 
 log = logs.get("etcd.restore")
 

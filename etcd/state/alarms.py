@@ -12,10 +12,10 @@ from dataclasses import dataclass
 
 from google.protobuf.message import DecodeError
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd import errors
 from argosy.etcd.state.machine import CommandKind, StateMachine, unwrap_user_command
 from argosy.etcd.state.write_requests import parse_extended_txn
-from argosy.pb import etcd_pb2 as pb
 
 
 @dataclass(frozen=True)

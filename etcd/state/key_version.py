@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state import protobuf
-from argosy.pb import etcd_pb2 as pb
 
 NO_SEQUENCE_NUMBER = -1
 """The number of an item that is not among the changes (argosy.etcd.state.changes)."""

@@ -14,6 +14,8 @@ from typing import Protocol, TypeVar, cast
 
 from google.protobuf.message import DecodeError, Message
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.state import hashing, protobuf
@@ -33,8 +35,6 @@ from argosy.etcd.state.permissions import (
 from argosy.etcd.state.txn import WriteTxn
 from argosy.etcd.state.users import AuthStore
 from argosy.etcd.state.write_requests import TxnPlan, check_delete, check_put, parse_extended_txn, parse_txn
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
 
 
 class CommandKind(enum.IntEnum):

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state.leases import Lease, LeaseTable
 from argosy.etcd.state.users import AuthStore
 from argosy.etcd.state.write_requests import TxnPlan
-from argosy.pb import etcd_pb2 as pb
 
 
 def check_put_permission(users: AuthStore, leases: LeaseTable, name: str, request: pb.PutRequest) -> None:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import count_within
 from argosy.etcd import errors
 from argosy.etcd.state import protobuf
 from argosy.etcd.state.history import MvccHistory
 from argosy.etcd.state.key_version import KeyVersion
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import count_within
 
 _KV = b"\x12"
 _MORE = b"\x18\x01"

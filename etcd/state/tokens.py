@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 from typing import Final
 
-from argosy.pb import users_pb2
+from argosy._base.pb import users_pb2
 
 TOKEN_IDLE_TIMEOUT_S: Final = 300.0
 MAX_TOKENS: Final = 100_000

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd import errors
 from argosy.etcd.state import protobuf
 from argosy.etcd.state import range as ranges
@@ -15,7 +16,6 @@ from argosy.etcd.state.history import MvccHistory
 from argosy.etcd.state.key_version import KeyVersion
 from argosy.etcd.state.leases import LeaseTable
 from argosy.etcd.state.write_requests import TxnPlan
-from argosy.pb import etcd_pb2 as pb
 
 _PREV_KV = b"\x12"
 _PREV_KVS = b"\x1a"

@@ -11,11 +11,11 @@ from collections.abc import Sized
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
 from argosy.etcd import errors
 from argosy.etcd.state.range import key_interval
 from argosy.etcd.state.range_set import RangeSet
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
 
 ROOT_NAME: Final = "root"
 """The name of the user that must exist to enable authentication, and of the role that may do everything."""

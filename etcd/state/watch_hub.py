@@ -13,13 +13,13 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd import errors
 from argosy.etcd.state import protobuf
 from argosy.etcd.state.history import MvccHistory
 from argosy.etcd.state.key_version import KeyVersion
 from argosy.etcd.state.range import key_interval
 from argosy.etcd.state.range_index import RangeIndex
-from argosy.pb import etcd_pb2 as pb
 
 MAX_QUEUED_BYTES = 4 << 20
 """Beyond this a stream's watchers fall behind instead of growing its queue."""

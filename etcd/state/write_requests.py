@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Literal
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd import errors
 from argosy.etcd.state import range as ranges
 from argosy.etcd.state.range_set import RangeSet
-from argosy.pb import etcd_pb2 as pb
 
 MAX_TXN_OPS = 128
 PLAN_CACHE_SIZE = 512

@@ -15,12 +15,12 @@ import os
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Disk
 from argosy.etcd.storage.guard_files import REPLACED_DIR, REWRITTEN_FILE, VERIFY_FILE
 from argosy.etcd.storage.mirrored_file import MirroredFile
 from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal, WalFailed
-from argosy.host import Disk
 
 log = logs.get("etcd.file_guard")
 

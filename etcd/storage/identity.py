@@ -14,11 +14,11 @@ from collections.abc import Container
 
 import msgspec
 
+from argosy._base.host import Disk, Rng
 from argosy.etcd.state.members import MemberEntry, PeerContact
 from argosy.etcd.storage import slots
 from argosy.etcd.storage.mirrored_file import MirroredFile
 from argosy.etcd.storage.wal import Wal
-from argosy.host import Disk, Rng
 
 LEGACY_IDENTITY = ""
 """The identity recorded for a peer that predates identities. It matches any directory with data from that time."""

@@ -20,7 +20,8 @@ from __future__ import annotations
 
 import os
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Disk
 from argosy.etcd.config import Config
 from argosy.etcd.storage import slots
 from argosy.etcd.storage.entries import RESTORED_INDEX, RESTORED_TERM
@@ -29,7 +30,6 @@ from argosy.etcd.storage.manifest import Manifest, read_manifest
 from argosy.etcd.storage.marks import MarksFileContent
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.wal_format import WalCorrupt
-from argosy.host import Disk
 
 log = logs.get("etcd.lost_files")
 

@@ -10,9 +10,9 @@ import threading
 
 import msgspec
 
+from argosy._base.host import Disk
 from argosy.etcd.storage import slots
 from argosy.etcd.storage.mirrored_file import MirroredFile
-from argosy.host import Disk
 
 
 class Manifest(msgspec.Struct, omit_defaults=True, frozen=True):

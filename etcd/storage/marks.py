@@ -14,11 +14,11 @@ from typing import Final
 
 import msgspec
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Disk, Rng
 from argosy.etcd.storage import slots
 from argosy.etcd.storage.mirrored_file import MirroredFile
 from argosy.etcd.storage.writers import SubmitDiskJob
-from argosy.host import Disk, Rng
 
 log = logs.get("etcd.marks")
 

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import Final
 
-from argosy.host import Disk
+from argosy._base.host import Disk
 
 PATH_ERRORS: Final = (FileNotFoundError, NotADirectoryError, IsADirectoryError)
 """The errors which prove that no file is at a path. Others, such as a lack of descriptors, say nothing about it."""

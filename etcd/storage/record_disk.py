@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import threading
 
-from argosy.host import Disk, File
+from argosy._base.host import Disk, File
 
 _CHUNK_BYTES = 1 << 20
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy import logs
+from argosy._base import logs
 from argosy.etcd.storage.snapshot import SnapshotHeader, boundary_entries
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.wal_format import WalCorrupt

@@ -12,8 +12,8 @@ from typing import Any, Final, Protocol, TypeVar
 
 import msgspec
 
+from argosy._base.host import Disk, File
 from argosy.etcd.storage.wal_format import WalCorrupt
-from argosy.host import Disk, File
 
 SLOT_BYTES: Final = 4096
 _HEAD: Final = struct.Struct("<II")

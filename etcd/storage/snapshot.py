@@ -21,7 +21,8 @@ from typing import Protocol, cast
 import msgspec
 from google.protobuf.message import DecodeError
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Disk, File
 from argosy.etcd.state.changes import DEFAULT_RECENT_BYTES
 from argosy.etcd.state.history import MvccHistory
 from argosy.etcd.state.machine import StateMachine
@@ -29,7 +30,6 @@ from argosy.etcd.state.members import MemberTable
 from argosy.etcd.storage.entries import LogEntry
 from argosy.etcd.storage.mirrored_file import PATH_ERRORS, SetAside
 from argosy.etcd.storage.writers import SubmitDiskJob
-from argosy.host import Disk, File
 
 log = logs.get("etcd.snapshot")
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._wire.metrics.histogram import Histogram
 from argosy.etcd.storage.writers import DiskJob, DoneCallback, SubmitDiskJob
-from argosy.host import Clock
-from argosy.wire.histogram import Histogram
 
 LATENCY_BUCKETS_S: Final = tuple(0.001 * 2**power for power in range(14))
 """etcd's histogram buckets."""

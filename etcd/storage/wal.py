@@ -27,7 +27,8 @@ import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Disk, File
 from argosy.etcd.storage.entries import DEFAULT_RECENT_BYTES, LogEntry, LogIndex
 from argosy.etcd.storage.manifest import ManifestFile
 from argosy.etcd.storage.mirrored_file import PATH_ERRORS, MirroredFile, SetAside
@@ -47,7 +48,6 @@ from argosy.etcd.storage.wal_format import (
     parse_record,
 )
 from argosy.etcd.storage.writers import SubmitDiskJob
-from argosy.host import Disk, File
 
 log = logs.get("etcd.wal")
 

@@ -14,9 +14,9 @@ import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from argosy._base.host import Disk, File
 from argosy.etcd.storage.entries import LogIndex
 from argosy.etcd.storage.mirrored_file import PATH_ERRORS
-from argosy.host import Disk, File
 
 MAGIC = b"\xa7gW1"
 HEAD = struct.Struct("<4sII")

@@ -9,13 +9,13 @@ import signal
 import sys
 from collections.abc import Awaitable, Callable, Sequence
 
-from argosy.base.errors import describe_error
+from argosy._base.errors import describe_error
+from argosy._base.pb import cri_pb2 as pb
+from argosy._wire.http2.network import Http2Network
 from argosy.node_agent.crictl import containers, images
 from argosy.node_agent.crictl.output import print_json
 from argosy.node_agent.runtime.cri import READ_TIMEOUT_S, CriRuntime
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.pb import cri_pb2 as pb
-from argosy.wire.http2.network import Http2Network
 
 Handler = Callable[[CriRuntime, argparse.Namespace], Awaitable[None]]
 

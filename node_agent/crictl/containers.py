@@ -8,13 +8,13 @@ from argparse import Namespace
 from collections.abc import Mapping, Sequence
 from typing import Final, TypeVar
 
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._base.pb import cri_pb2 as pb
+from argosy._kube.objects.durations import human_duration
 from argosy.node_agent.crictl.output import ID_LENGTH, print_json, print_table
 from argosy.node_agent.runtime import container_log
 from argosy.node_agent.runtime.cri import READ_TIMEOUT_S, CriRuntime
 from argosy.node_agent.runtime.interface import ContainerState, RuntimeFailure
-from argosy.objects.durations import human_duration
-from argosy.pb import cri_pb2 as pb
 
 POD_NAME_LABEL: Final = "io.kubernetes.pod.name"
 NAMESPACE_LABEL: Final = "io.kubernetes.pod.namespace"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from argparse import Namespace
 
+from argosy._base.pb import cri_pb2 as pb
 from argosy.node_agent.crictl.output import ID_LENGTH, format_size, print_json, print_table
 from argosy.node_agent.pod.images import loopback_hosts
 from argosy.node_agent.runtime.cri import IMAGE_SERVICE, READ_TIMEOUT_S, CriRuntime
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.pb import cri_pb2 as pb
 
 
 async def _list(runtime: CriRuntime) -> list[pb.Image]:

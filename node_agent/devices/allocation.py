@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.topology.hints import NumaNodeSet
-from argosy.objects.types import JsonObject
 
 NO_NUMA_NODE: Final = -1
 """The NUMA node recorded in the checkpoint for a device that has none."""

@@ -10,18 +10,18 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices.claims import extended_resource_mappings
+from argosy._wire.metrics.histogram import Histogram
+from argosy._wire.rpc import Network
 from argosy.node_agent.devices import allocation, inventory
 from argosy.node_agent.devices.allocation import DeviceAllocation, PodDeviceAllocations
 from argosy.node_agent.devices.inventory import DeviceIds
 from argosy.node_agent.devices.plugins import DevicePlugins
 from argosy.node_agent.topology import requests
 from argosy.node_agent.topology.hints import NumaNodeSet, TopologyHint, UnexpectedAdmissionError
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices.claims import extended_resource_mappings
-from argosy.wire.histogram import Histogram
-from argosy.wire.rpc import Network
 
 if TYPE_CHECKING:
     from argosy.node_agent.devices.plugin_client import PluginClient

@@ -12,11 +12,11 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
+from argosy._base.pb import device_plugin_pb2 as pb
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.node_agent.devices.inventory import Device, DeviceSelection
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.topology.hints import UnexpectedAdmissionError
-from argosy.pb import device_plugin_pb2 as pb
-from argosy.wire.rpc import Channel, Code, RpcError
 
 GRPC_SERVICE_PATH: Final = "/v1beta1.DevicePlugin/"
 CALL_TIMEOUT_S: Final = 30.0

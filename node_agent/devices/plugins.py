@@ -15,14 +15,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
-from argosy.base.errors import describe_error
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.host import Clock
+from argosy._base.tasks import background
+from argosy._wire.rpc import Call, Code, Methods, Network, RpcError
 from argosy.node_agent.devices.inventory import Device
 from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
 from argosy.node_agent.topology.hints import UnexpectedAdmissionError
-from argosy.tasks import background
-from argosy.wire.rpc import Call, Code, Methods, Network, RpcError
 
 if TYPE_CHECKING:
     from argosy.node_agent.devices.plugin_client import PluginClient
@@ -94,7 +94,7 @@ class DevicePlugins:
             await background.cancel_and_wait(*self._following.values())
 
     async def _register_by_call(self, message: bytes, _call: Call) -> bytes:
-        from argosy.pb.device_plugin_pb2 import RegisterRequest
+        from argosy._base.pb.device_plugin_pb2 import RegisterRequest
 
         request = RegisterRequest.FromString(message)
         plugin = PluginInfo(
@@ -110,7 +110,7 @@ class DevicePlugins:
 
     def validate(self, plugin: PluginInfo) -> None:
         """Raise PluginError unless the device plugin supports our API version and names a valid extended resource."""
-        from argosy.kinds.resource_lists import is_extended_resource
+        from argosy._kube.kinds.resource_lists import is_extended_resource
 
         if API_VERSION not in plugin.versions:
             raise PluginError(

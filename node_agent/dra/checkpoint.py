@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.node_agent.pod.claim_interface import ClaimError, PreparedDevice
 from argosy.node_agent.pod.images.pull_records import CheckpointStore
 

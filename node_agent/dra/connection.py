@@ -7,16 +7,16 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy import versions
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._base.pb import dra_health_pb2 as health_pb
+from argosy._base.pb import dra_pb2 as pb
+from argosy._kube import versions
+from argosy._kube.scheduling.devices.pools import DeviceId
+from argosy._wire.metrics.histogram import Histogram
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.node_agent.dra.checkpoint import ClaimRecord
 from argosy.node_agent.dra.health import HEALTH_UNKNOWN, HealthReport
 from argosy.node_agent.pod.claim_interface import ClaimError, PreparedDevice
-from argosy.pb import dra_health_pb2 as health_pb
-from argosy.pb import dra_pb2 as pb
-from argosy.scheduling.devices.pools import DeviceId
-from argosy.wire.histogram import Histogram
-from argosy.wire.rpc import Channel, Code, RpcError
 
 CALL_TIMEOUT_S: Final = 45.0
 HEALTH_WATCH_METHOD: Final = "/v1alpha1.DRAResourceHealth/NodeWatchResources"

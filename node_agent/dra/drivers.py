@@ -15,18 +15,18 @@ import functools
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._base.tasks import background
+from argosy._kube.objects import field_selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.resource import Resource
+from argosy._wire.metrics.histogram import Histogram
+from argosy._wire.rpc import Code, Network, RpcError
 from argosy.node_agent.dra.health import DeviceHealth
 from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.images.pull_records import CheckpointStore
-from argosy.objects import field_selectors
-from argosy.objects.errors import ApiError
-from argosy.sdk.resource import Resource
-from argosy.tasks import background
-from argosy.wire.histogram import Histogram
-from argosy.wire.rpc import Code, Network, RpcError
 
 if TYPE_CHECKING:
     from argosy.node_agent.dra.connection import DriverConnection

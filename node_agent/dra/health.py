@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices.pools import DeviceId
 from argosy.node_agent.pod.claim_interface import PreparedDevice
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices.pools import DeviceId
 
 DEFAULT_REPORT_TTL_S: Final = 30
 MAX_MESSAGE_BYTES: Final = 1024

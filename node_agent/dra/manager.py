@@ -13,8 +13,12 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from argosy.client import Client
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims
+from argosy._sdk.client import Client
 from argosy.node_agent.dra.checkpoint import ClaimCheckpoint, ClaimRecord
 from argosy.node_agent.dra.drivers import PLUGIN_TYPE, DriverRegistry
 from argosy.node_agent.dra.health import DeviceHealth
@@ -22,10 +26,6 @@ from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.claim_interface import ClaimError, ClaimPreparer, PreparedClaim, PreparedDevice
 from argosy.node_agent.pod.images.pull_records import CheckpointStore
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims
 
 
 class DraManager(ClaimPreparer):

@@ -10,7 +10,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterable, Mapping
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.pod_qos import qos_class
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.config import Config
 from argosy.node_agent.eviction import image_gc
 from argosy.node_agent.eviction.ranking import (
@@ -29,9 +32,6 @@ from argosy.node_agent.pod.status.pod_status import PodFailure
 from argosy.node_agent.pod.worker import EVICTION_GRACE_S, PodWorker
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.runtime.interface import RuntimeFailure, image_names
-from argosy.objects import meta
-from argosy.objects.pod_qos import qos_class
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.eviction.eviction_manager")
 

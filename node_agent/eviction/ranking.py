@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.node.node_status import SignalLevel
 from argosy.node_agent.node.pressure import RESOURCE_BY_SIGNAL, Threshold
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.resources import is_critical, pod_total_nano, resource_quantity
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

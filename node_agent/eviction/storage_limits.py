@@ -10,15 +10,15 @@ import asyncio
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.status.pod_status import PodFailure
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.resources import is_critical, pod_total_nano, resource_quantity
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.eviction.storage_limits")
 

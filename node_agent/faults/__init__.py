@@ -8,5 +8,5 @@ lives in the injector, so its death changes nothing for a pod. It checks and rep
 lapse is counted from the last check that found the effect intact.
 
 To add an effect, implement the interface in `effect.py`, register it in `effects.py`, and give it a case in
-tests/fault_matrix.py.
+tests/support/fault_matrix.py.
 """

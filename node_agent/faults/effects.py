@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from argosy._kube.objects.chaos import pod_faults
 from argosy.node_agent.faults.injection import Injection
-from argosy.objects.chaos import pod_faults
 
 
 class EffectKind(NamedTuple):

@@ -12,12 +12,12 @@ import functools
 from collections.abc import AsyncIterator
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos.pod_selection import ServiceGetter
 from argosy.node_agent.faults.injection import Subject
 from argosy.node_agent.faults.manager import PodFaultManager
 from argosy.node_agent.faults.readiness import find_obstacle
 from argosy.node_agent.pod.fault_hooks import FaultHooks
-from argosy.objects import meta
-from argosy.objects.chaos.pod_selection import ServiceGetter
 
 GATE_TIMEOUT_S: Final = 30.0
 """How long a container waits for a fault. It then starts anyway, and the fault reports a lapse."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from argosy.host import Clock
+from argosy._base.host import Clock
 
 HANG_AFTER_S: Final = 10.0
 MAX_GAP_S: Final = 2.0

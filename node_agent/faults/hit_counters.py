@@ -14,9 +14,9 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Final
 
-from argosy.files.open_files import open_descriptor
+from argosy._base.files.open_files import open_descriptor
+from argosy._kube.objects.chaos.hits import Hits
 from argosy.node_agent.faults.injection import Injection, Subject
-from argosy.objects.chaos.hits import Hits
 
 _COUNT, _READING, _INCOMPLETE, _SAW_TRAFFIC = range(4)
 """The 64-bit words of a file: the hits, the last reading of a kernel counter, and the two flags of `Hits`."""

@@ -17,8 +17,8 @@ from typing import Final
 
 import msgspec
 
-from argosy.base.descriptors import wait_readable
-from argosy.host import Clock, real_host
+from argosy._base.descriptors import wait_readable
+from argosy._base.host import Clock, real_host
 from argosy.node_agent.faults.injection import MAX_MESSAGE_BYTES, SOCKET_FILE, Request
 from argosy.node_agent.faults.reconciler import Reconciler
 from argosy.node_agent.faults.workers import Workers

@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from argosy.files.open_files import open_descriptor, proc_fd_path
+from argosy._base.files.open_files import open_descriptor, proc_fd_path
 from argosy.node_agent.faults.injection import (
     MAX_MESSAGE_BYTES,
     SOCKET_FILE,

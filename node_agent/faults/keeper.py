@@ -11,9 +11,9 @@ import subprocess
 import sys
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.descriptors import wait_readable
-from argosy.host import RealClock
+from argosy._base import syscalls
+from argosy._base.descriptors import wait_readable
+from argosy._base.host import RealClock
 from argosy.node_agent.faults.injection import STATE_FILE
 
 MAX_FAILURES: Final = 5

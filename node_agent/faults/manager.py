@@ -17,9 +17,13 @@ from typing import Final
 
 from msgspec.structs import asdict, replace
 
-from argosy import logs
-from argosy.base.errors import describe_error
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.chaos.pod_faults import APPLIED, FAILED, PEER, WAITING
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.injection import Injection, Injector, Response, Subject
 from argosy.node_agent.faults.planning import NotApplicable, Planner, container_names, running_containers
 from argosy.node_agent.faults.reporter import NOT_RUNNING, FaultReporter, Result, results_of
@@ -28,10 +32,6 @@ from argosy.node_agent.node.informers import PEERS_BY_NODE, PODS_BY_NODE, AnyInf
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.chaos.pod_faults import APPLIED, FAILED, PEER, WAITING
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.faults")
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import msgspec
 
-from argosy.base.errors import describe_error
-from argosy.files import atomic_file
-from argosy.host import Host
+from argosy._base.errors import describe_error
+from argosy._base.files import atomic_file
+from argosy._base.host import Host
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.volumes.local import freezer

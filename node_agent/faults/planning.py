@@ -8,7 +8,11 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from argosy.base.errors import describe_error
+from argosy._base.errors import describe_error
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.pod_network import ipvs, tunnel
 from argosy.node_agent.faults.clock.planning import build_skew
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.subjects import peer_addresses
@@ -21,10 +25,6 @@ from argosy.node_agent.pod_spec.containers import find_container, is_sidecar
 from argosy.node_agent.runtime.interface import ContainerStatus
 from argosy.node_agent.runtime.pod_link import find_network_namespace
 from argosy.node_agent.runtime.shims import ShimManager
-from argosy.objects import meta, quantity
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
-from argosy.pod_network import ipvs, tunnel
 
 
 class NotApplicable(Exception):

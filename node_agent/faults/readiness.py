@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.chaos.pod_selection import ServiceGetter, matches, peer_selectors, target_selector
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.node.informers import PEERS_BY_NODE, PODS_BY_NODE
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.chaos.pod_selection import ServiceGetter, matches, peer_selectors, target_selector
-from argosy.objects.types import JsonObject
 
 _UNSEEN = "the pod started before the controller manager had added it to the fault"
 

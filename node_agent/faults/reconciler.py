@@ -11,10 +11,10 @@ from typing import Final
 
 import msgspec
 
-from argosy import logs
-from argosy.base.errors import describe_error
-from argosy.files import atomic_file
-from argosy.host import Host
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.files import atomic_file
+from argosy._base.host import Host
 from argosy.node_agent.faults.effect import Effect, Outcome
 from argosy.node_agent.faults.effects import EFFECTS, EffectKind
 from argosy.node_agent.faults.hit_counters import HitCounters

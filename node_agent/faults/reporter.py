@@ -9,20 +9,20 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from argosy import logs
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import hits, pod_faults
+from argosy._kube.objects.chaos.lapses import MAX_LAPSES, MAX_WARNINGS
+from argosy._kube.objects.chaos.pod_faults import APPLIED, FAILED, UNAFFECTED, WAITING
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.injection import Injection, Lapse, Response, Subject
 from argosy.node_agent.faults.subjects import has_ended
 from argosy.node_agent.node.informers import AnyInformer
-from argosy.objects import meta
-from argosy.objects.chaos import hits, pod_faults
-from argosy.objects.chaos.lapses import MAX_LAPSES, MAX_WARNINGS
-from argosy.objects.chaos.pod_faults import APPLIED, FAILED, UNAFFECTED, WAITING
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 log = logs.get("node_agent.faults")
 

@@ -13,19 +13,19 @@ from typing import Final
 
 import msgspec
 
-from argosy import logs
-from argosy.client import Client
-from argosy.host import real_host
+from argosy._base import logs
+from argosy._base.host import real_host
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Tls
 from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.injection import Injection, Injector, Request, Response, Subject
 from argosy.node_agent.faults.injector_client import NodeAccess, send_request
 from argosy.node_agent.faults.reporter import FaultReporter, Result, results_of
 from argosy.node_agent.faults.subjects import carry_over, has_ended, list_subjects
 from argosy.node_agent.node.informers import PEERS_BY_NODE, AnyInformer, build_pod_fault_informer
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
 
 log = logs.get("node_agent.faults")
 

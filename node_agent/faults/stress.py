@@ -16,11 +16,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from argosy.base import syscalls
-from argosy.base.descriptors import wait_readable
-from argosy.base.errors import describe_error
-from argosy.base.processes import read_start_ticks
-from argosy.host import Host
+from argosy._base import syscalls
+from argosy._base.descriptors import wait_readable
+from argosy._base.errors import describe_error
+from argosy._base.host import Host
+from argosy._base.processes import read_start_ticks
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.stress_worker import StressWorker

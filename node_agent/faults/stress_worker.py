@@ -13,9 +13,9 @@ import select
 import socket
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.errors import describe_error
-from argosy.host import Clock
+from argosy._base import syscalls
+from argosy._base.errors import describe_error
+from argosy._base.host import Clock
 from argosy.node_agent.faults.injection import Injection
 
 PERIOD_S: Final = 0.1

@@ -6,11 +6,11 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.injection import Injection, Subject
 from argosy.node_agent.node.informers import PODS_BY_NODE
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
 
 
 def has_ended(fault: JsonObject) -> bool:

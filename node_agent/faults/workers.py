@@ -15,10 +15,10 @@ from typing import Final
 import msgspec
 
 import argosy
-from argosy.base import syscalls
-from argosy.base.descriptors import wait_readable
-from argosy.base.processes import is_still_running, read_start_ticks
-from argosy.daemon.fork import set_proc_cmdline
+from argosy._base import syscalls
+from argosy._base.descriptors import wait_readable
+from argosy._base.processes import is_still_running, read_start_ticks
+from argosy._servers.daemon.fork import set_proc_cmdline
 
 KILL_TIMEOUT_S: Final = 10.0
 

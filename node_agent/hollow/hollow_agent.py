@@ -11,8 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from argosy.client import Client
-from argosy.host import Host
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._wire.http import MemoryHttpClient
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import USER_IDS_PER_POD, Config
 from argosy.node_agent.machine.machine import Machine, NodeContext, ObjectSource
@@ -25,9 +28,6 @@ from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits
 from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX, FakeRuntime
 from argosy.node_agent.runtime.interface import ContainerStatus, Device, DnsConfig, FilesystemMount, IdRange, Mount
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.wire.http import MemoryHttpClient
 
 
 class HollowVolumes:

@@ -14,11 +14,11 @@ from typing import Final
 
 import orjson
 
-from argosy import logs
-from argosy.client import Client
-from argosy.daemon.exposition import CONTENT_TYPE, process_metrics, render_body
-from argosy.daemon.status_server import MAX_CONNECTIONS, NOT_FOUND, StatusRequest, StatusResponse, StatusServer
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._sdk.client import Client
+from argosy._wire.metrics.exposition import CONTENT_TYPE, process_metrics, render_body
+from argosy._wire.status_server import MAX_CONNECTIONS, NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.kubelet_api import cadvisor, metrics
 from argosy.node_agent.kubelet_api.access import AccessChecker

@@ -20,11 +20,17 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from argosy import logs
-from argosy.client import Client
-from argosy.daemon import event_loop, process_memory
-from argosy.daemon.flags import option, parse
-from argosy.host import Host, real_host
+from argosy._base import logs
+from argosy._base.host import Host, real_host
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.caller import Response
+from argosy._sdk.client import Client
+from argosy._servers.daemon import event_loop, process_memory
+from argosy._servers.daemon.flags import option, parse
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Network, Tls
+from argosy._wire.server_tls import optional_client_auth_context
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config as AgentConfig
 from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
@@ -32,12 +38,6 @@ from argosy.node_agent.hollow.hollow_server import AddressBlock, HollowServer, b
 from argosy.node_agent.hollow.shared_informers import SharedInformers
 from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX, FakeRuntime
 from argosy.node_agent.volumes.local_path import LocalPathProvisioner, NodeScope
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.caller import Response
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Network, Tls
-from argosy.wire.server_tls import optional_client_auth_context
 
 log = logs.get("node_agent.hollow.nodes")
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from argosy.client import Client
-from argosy.host import Host
-from argosy.informer import Handler, Informer
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Handler, Informer
 from argosy.node_agent.node.informers import AnyInformer, build_pod_fault_informer, strip_service
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 VIEW_INDEX = "part"
 

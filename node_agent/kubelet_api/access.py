@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from argosy import logs
-from argosy.client import Client
-from argosy.daemon.reviews import (
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
+from argosy._sdk.reviews import (
     KUBELET_CLIENT_USER,
     MASTERS_GROUP,
     AccessReviewer,
@@ -20,8 +22,6 @@ from argosy.daemon.reviews import (
     bearer_token,
     user_from_certificate,
 )
-from argosy.host import Clock
-from argosy.objects.errors import ApiError
 
 log = logs.get("node_agent.kubelet_api.access")
 

@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
-from argosy.daemon.exposition import MetricLines, format_labels, header_lines, render_family
+from argosy._kube.objects import meta
+from argosy._wire.metrics.exposition import MetricLines, format_labels, header_lines, render_family
 from argosy.node_agent.kubelet_api.usage import InterfaceStats, UsageSnapshot
 from argosy.node_agent.machine.cgroup_usage import PRESSURE_RESOURCES, CgroupDetails, CgroupUsage, DiskIoStats
 from argosy.node_agent.node.node_status import SystemInfo
-from argosy.objects import meta
 
 CONTAINER_LABELS: Final = ("container", "id", "image", "name", "namespace", "pod")
 SampleValue = float | None

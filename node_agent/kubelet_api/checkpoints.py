@@ -9,15 +9,15 @@ import os
 import re
 from typing import Final
 
-from argosy.base.errors import describe_error
-from argosy.host import Clock
+from argosy._base.errors import describe_error
+from argosy._base.host import Clock
+from argosy._base.pb import cri_pb2 as pb
+from argosy._kube.objects.times import rfc3339
 from argosy.node_agent.kubelet_api.container_lookup import ContainerLookup, LookupFailure
 from argosy.node_agent.kubelet_api.streams import CriCalls
 from argosy.node_agent.pod_spec.containers import find_container
 from argosy.node_agent.runtime.cri import CALL_TIMEOUT_S
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.objects.times import rfc3339
-from argosy.pb import cri_pb2 as pb
 
 _SECONDS: Final = re.compile(r"[+-]?[0-9]{1,9}")
 

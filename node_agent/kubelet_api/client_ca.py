@@ -9,9 +9,9 @@ from __future__ import annotations
 import ssl
 from typing import Any
 
-from argosy import logs
-from argosy.wire.renewed_tls import file_versions
-from argosy.wire.server_tls import optional_client_auth_context
+from argosy._base import logs
+from argosy._wire.renewed_tls import file_versions
+from argosy._wire.server_tls import optional_client_auth_context
 
 log = logs.get("node_agent.kubelet_api.client_ca")
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._kube.objects import quantity
+from argosy._kube.objects.durations import format_go_duration
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.config import Config
 from argosy.node_agent.kubelet_api.access import AUTHORIZED_CACHE_TTL_S, TOKEN_CACHE_TTL_S, UNAUTHORIZED_CACHE_TTL_S
 from argosy.node_agent.topology import settings
-from argosy.objects import quantity
-from argosy.objects.durations import format_go_duration
-from argosy.objects.types import JsonObject
 
 
 def build_configz(config: Config) -> JsonObject:

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import find_container
 from argosy.node_agent.runtime.interface import (
     NOT_FOUND,
@@ -21,7 +22,6 @@ from argosy.node_agent.runtime.interface import (
     RuntimeFailure,
     Sandbox,
 )
-from argosy.objects.types import JsonObject
 
 POD_SYNC_TIMEOUT_S: Final = 10.0
 """How long a request waits for a newly started kubelet to learn its pods."""

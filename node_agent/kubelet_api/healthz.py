@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.daemon.health_metrics import HealthMetrics
-from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._servers.daemon.health_metrics import HealthMetrics
+from argosy._wire.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.node_agent.runtime.relister import Relister
 
 MAX_RELIST_AGE_S: Final = 180.0

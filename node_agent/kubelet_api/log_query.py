@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
-from argosy.cel.patterns import PatternError, compile_pattern
+from argosy._kube.cel.patterns import PatternError, compile_pattern
+from argosy._kube.objects.errors import FieldError, invalid_value, required, too_many
+from argosy._kube.objects.times import parse_rfc3339
 from argosy.node_agent.kubelet_api.container_lookup import LookupFailure
-from argosy.objects.errors import FieldError, invalid_value, required, too_many
-from argosy.objects.times import parse_rfc3339
 
 T = TypeVar("T")
 MAX_TAIL_LINES: Final = 100_000

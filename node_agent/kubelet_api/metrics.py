@@ -10,14 +10,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Final
 
-from argosy.daemon.exposition import MetricLines, format_labels, header_lines, render_family, render_histogram
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.exposition import MetricLines, format_labels, header_lines, render_family, render_histogram
 from argosy.node_agent.pod.machine_interfaces import FilesystemStats, PodVolumeManager
 from argosy.node_agent.pod.probes.probe_metrics import ProbeMetrics
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import ContainerState
 from argosy.node_agent.runtime.relister import Relister
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 _STATES: Final = {
     ContainerState.CREATED: "created",
@@ -171,7 +171,7 @@ def _expires(path: str, _changed_ns: int) -> float:
 
     Raises OSError or ValueError if it is unreadable.
     """
-    from argosy.wire import pki
+    from argosy._wire import pki
 
     with open(path, "rb") as file:
         return pki.expires(file.read())

@@ -15,13 +15,20 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 import orjson
 
-from argosy import logs, versions
-from argosy.base.errors import describe_error
-from argosy.client import Client
-from argosy.daemon.exposition import CONTENT_TYPE
-from argosy.daemon.status_server import wait_readable
-from argosy.daemon.zpages import ZPages
-from argosy.host import Host
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._servers.daemon.zpages import ZPages
+from argosy._wire.metrics.exposition import CONTENT_TYPE
+from argosy._wire.server_tls import optional_client_auth_context
+from argosy._wire.status_server import wait_readable
+from argosy._wire.streaming import http1, remotecommand
+from argosy._wire.streaming.pipe import hijack_connection, relay_session
+from argosy._wire.streaming.runtime_pipe import RuntimeSessionPipe
 from argosy.node_agent.kubelet_api import host_logs
 from argosy.node_agent.kubelet_api.access import AccessChecker
 from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
@@ -33,12 +40,6 @@ from argosy.node_agent.kubelet_api.streams import StreamingRuntime, parse_stream
 from argosy.node_agent.runtime.container_log import InvalidLogOptions, parse_options, read_log
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.shims import ShimManager
-from argosy.objects.types import JsonObject
-from argosy.streaming import http1, remotecommand
-from argosy.streaming.pipe import hijack_connection, relay_session
-from argosy.streaming.runtime_pipe import RuntimeSessionPipe
-from argosy.tasks import background
-from argosy.wire.server_tls import optional_client_auth_context
 
 if TYPE_CHECKING:
     from aiohttp import web

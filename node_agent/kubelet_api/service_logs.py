@@ -16,8 +16,8 @@ from datetime import datetime
 from itertools import islice
 from typing import Final, NamedTuple
 
-from argosy.cel.patterns import compile_pattern
-from argosy.logs.log_file import KEPT_FILES
+from argosy._base.logs.log_file import KEPT_FILES
+from argosy._kube.cel.patterns import compile_pattern
 from argosy.node_agent.kubelet_api.container_lookup import LookupFailure
 from argosy.node_agent.kubelet_api.host_logs import CHUNK_BYTES, HOST_LOG_DIR, LogFile, open_host_log
 from argosy.node_agent.kubelet_api.log_query import LogQuery

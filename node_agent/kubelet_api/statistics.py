@@ -12,9 +12,11 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.exposition import MetricLines, process_metrics, render_body
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._wire.metrics.exposition import MetricLines, process_metrics, render_body
 from argosy.node_agent.config import Config
 from argosy.node_agent.kubelet_api import cadvisor, configz, metrics
 from argosy.node_agent.kubelet_api.summary import (
@@ -32,8 +34,6 @@ from argosy.node_agent.pod.machine_interfaces import FilesystemStats
 from argosy.node_agent.pod.manager import PodManager
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.runtime.relister import Relister
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MIN_RATE_WINDOW_S: Final = 1.0
 """The shortest interval over which a rate is computed."""

@@ -11,10 +11,10 @@ from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
+from argosy._base.pb import cri_pb2 as pb
+from argosy._wire.streaming.http1 import Target
+from argosy._wire.streaming.remotecommand import ExecOptions
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.pb import cri_pb2 as pb
-from argosy.streaming.http1 import Target
-from argosy.streaming.remotecommand import ExecOptions
 
 M = TypeVar("M", bound=Message)
 CRI_TIMEOUT_S = 30.0

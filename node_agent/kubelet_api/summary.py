@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from argosy.daemon.exposition import MetricLines, header_lines, render_family
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.exposition import MetricLines, header_lines, render_family
 from argosy.node_agent.kubelet_api.usage import InterfaceStats, PodUsage, UsageSnapshot
 from argosy.node_agent.machine.cgroup_usage import CgroupUsage
 from argosy.node_agent.machine.cgroups import NodeUsage
 from argosy.node_agent.pod.machine_interfaces import FilesystemStats
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.pod_qos import qos_class
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.cgroup_usage import CgroupReader, CgroupUsage
 from argosy.node_agent.pod.machine_interfaces import PodCgroups
 from argosy.node_agent.pod.worker import PodWorker
-from argosy.objects import meta
-from argosy.objects.pod_qos import qos_class
-from argosy.objects.types import JsonObject
 
 NET_DEV_PATH: Final = "/proc/{pid}/net/dev"
 _UNCOUNTED: Final = ("lo",)

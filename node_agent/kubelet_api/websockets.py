@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from argosy import versions
-from argosy.objects.errors import ApiError
-from argosy.scheduling.declared_features import WEBSOCKETS
-from argosy.streaming import http1, remotecommand, websocket
-from argosy.streaming.exec_session import open_exec_streams, spdy_headers
-from argosy.streaming.pipe import relay
-from argosy.streaming.remotecommand import PORT_FORWARD_TUNNEL_PROTOCOL, PROTOCOL_V5, ExecOptions
+from argosy._kube import versions
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.scheduling.declared_features import WEBSOCKETS
+from argosy._wire.streaming import http1, remotecommand, websocket
+from argosy._wire.streaming.exec_session import open_exec_streams, spdy_headers
+from argosy._wire.streaming.pipe import relay
+from argosy._wire.streaming.remotecommand import PORT_FORWARD_TUNNEL_PROTOCOL, PROTOCOL_V5, ExecOptions
 
 
 def needs_translation(request: web.BaseRequest, options: ExecOptions | None) -> bool:

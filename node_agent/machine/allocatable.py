@@ -10,14 +10,14 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._kube.objects import quantity
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.machine.facts import free_pids
 from argosy.node_agent.node.node_status import Capacity, allocatable_list
 from argosy.node_agent.topology.settings import parse_settings
-from argosy.objects import quantity
 
 SYNC_PERIOD_S: Final = 2.0
 HEADROOM_BYTES: Final = 96 << 20

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
 
 MAX_READ_BYTES: Final = 64 << 10
 TICK_NS: Final = 10**9 // os.sysconf("SC_CLK_TCK")

@@ -18,12 +18,12 @@ from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
-from argosy import logs
-from argosy.base.processes import read_stat
-from argosy.files import mounts
+from argosy._base import logs
+from argosy._base.files import mounts
+from argosy._base.processes import read_stat
+from argosy._kube.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED
 from argosy.node_agent.machine.cgroup_usage import CgroupReader
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits, cpu_shares
-from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED
 
 log = logs.get("node_agent.machine.cgroups")
 

@@ -6,8 +6,8 @@ import glob
 import os
 import platform
 
-from argosy.base.processes import read_stat
-from argosy.host import architecture
+from argosy._base.host import architecture
+from argosy._base.processes import read_stat
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine import hardware
 from argosy.node_agent.machine.cgroups import NodeCgroups

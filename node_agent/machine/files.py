@@ -14,8 +14,10 @@ import os
 import shutil
 from collections.abc import Sequence
 
-from argosy import logs
-from argosy.files import atomic_file
+from argosy._base import logs
+from argosy._base.files import atomic_file
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.config import USER_IDS_PER_POD
 from argosy.node_agent.machine.id_ranges import MAPPINGS_FILE_NAME, IdRangeAllocator
 from argosy.node_agent.machine.log_links import LogLinks, link_name
@@ -23,8 +25,6 @@ from argosy.node_agent.pod_spec.dns import parse_resolv_conf, render_hosts_file
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.runtime.container_log import LogFormatter, LogOptions
 from argosy.node_agent.runtime.interface import ContainerStatus, DnsConfig, IdRange, Mount
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.machine.files")
 

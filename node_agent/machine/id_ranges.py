@@ -11,7 +11,7 @@ import json
 import os
 from typing import Final
 
-from argosy.files import atomic_file
+from argosy._base.files import atomic_file
 from argosy.node_agent.config import USER_IDS_PER_POD
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.runtime.interface import IdRange

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 
 LOG_SUFFIX: Final = ".log"
 MAX_NAME_BYTES: Final = 255

@@ -10,7 +10,7 @@ import asyncio
 import os
 from collections.abc import Awaitable, Callable
 
-from argosy import logs
+from argosy._base import logs
 from argosy.node_agent.runtime import rotated_logs
 from argosy.node_agent.runtime.interface import ContainerStatus, RuntimeFailure
 

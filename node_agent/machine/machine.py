@@ -6,9 +6,11 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
-from argosy.client import Client
-from argosy.events import EventRecorder
-from argosy.host import Host
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._wire.http import HttpClient
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.node_status import MachineInfoProvider
 from argosy.node_agent.plugins.registry import PluginRegistry
@@ -23,11 +25,9 @@ from argosy.node_agent.runtime.interface import ContainerStatus, Runtime
 from argosy.node_agent.runtime.leaked_addresses import AddressLeases
 from argosy.node_agent.runtime.process_starts import ProcessStarts
 from argosy.node_agent.runtime.shims import ShimManager
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient
 
 if TYPE_CHECKING:
-    from argosy.daemon.tracing import Tracer
+    from argosy._servers.daemon.tracing import Tracer
 
 
 class NodeNetwork(AddressLeases, Protocol):

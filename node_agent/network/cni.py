@@ -13,10 +13,10 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from argosy.base.well_known import POD_BRIDGE
-from argosy.files import atomic_file
+from argosy._base.files import atomic_file
+from argosy._base.well_known import POD_BRIDGE
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
-from argosy.objects.types import JsonObject
 
 CONFLIST_FILE_NAME = "10-argosy.conflist"
 DISABLED_SUFFIX = ".disabled"

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.errors import describe_error
+from argosy._base.errors import describe_error
 
 COMMAND_TIMEOUT_S: Final = 180.0
 MAX_STDERR_CHARS: Final = 2000

@@ -11,8 +11,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
-from argosy.pod_network.condition import format_problem
+from argosy._base import logs
+from argosy._servers.pod_network.condition import format_problem
 
 log = logs.get("node_agent.network.health")
 

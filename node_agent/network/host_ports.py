@@ -11,10 +11,10 @@ import re
 from collections.abc import Callable, Collection
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._servers.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
-from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 
 log = logs.get("node_agent.network.host_ports")
 

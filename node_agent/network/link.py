@@ -6,8 +6,8 @@ import json
 import subprocess
 from typing import Final
 
-from argosy import logs
-from argosy.base.well_known import VXLAN_DEVICE
+from argosy._base import logs
+from argosy._base.well_known import VXLAN_DEVICE
 
 log = logs.get("node_agent.network.link")
 

@@ -10,7 +10,7 @@ import itertools
 import json
 from collections.abc import Collection, Sequence
 
-from argosy import logs
+from argosy._base import logs
 from argosy.node_agent.network import nft_transactions
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network.nft_transactions import Statement, TableObjects

@@ -6,14 +6,14 @@ import ipaddress
 import os
 from collections.abc import Iterable, Sequence
 
-from argosy import logs
+from argosy._base import logs
+from argosy._servers.pod_network import tunnel
+from argosy._servers.pod_network.kernel import DEFAULT_MTU
+from argosy._servers.pod_network.plan import tunnel_mtu
 from argosy.node_agent.config import Config
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.link import link_mtu
 from argosy.node_agent.network.stale_pod_cidr import remove_stale_gateways
-from argosy.pod_network import tunnel
-from argosy.pod_network.kernel import DEFAULT_MTU
-from argosy.pod_network.plan import tunnel_mtu
 
 log = logs.get("node_agent.network.node_network")
 

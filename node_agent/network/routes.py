@@ -1,4 +1,5 @@
-"""Feeds this node's peers to `argosy.pod_network`: the other nodes, and control planes on their own machines.
+"""Feeds this node's peers to `argosy._servers.pod_network`: the other nodes, and control planes on their own
+machines.
 
 It runs in the proxy's process, because a kubelet's identity may not read other Nodes.
 
@@ -10,15 +11,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from argosy.base.well_known import REAL_NODES_SELECTOR
-from argosy.client import Client
-from argosy.host import Host
-from argosy.informer import Informer
+from argosy._base.host import Host
+from argosy._base.well_known import REAL_NODES_SELECTOR
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.pod_network.plan import build_peer, peer_from_node
+from argosy._servers.pod_network.pod_routes import PodRoutes
 from argosy.node_agent.node.node_status import pod_cidrs
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.pod_network.plan import build_peer, peer_from_node
-from argosy.pod_network.pod_routes import PodRoutes
 
 
 def _strip_node(node: JsonObject) -> JsonObject:

@@ -11,9 +11,9 @@ import json
 import subprocess
 from collections.abc import Sequence
 
-from argosy import logs
-from argosy.base.ip_families import IPV6, first_in_family
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base import logs
+from argosy._base.ip_families import IPV6, first_in_family
+from argosy._base.well_known import POD_BRIDGE
 from argosy.node_agent.network.link import COMMAND_TIMEOUT_S
 from argosy.node_agent.runtime.interface import Runtime
 

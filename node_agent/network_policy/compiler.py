@@ -14,9 +14,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final, Literal, TypeVar
 
-from argosy.network_policy import built_in_peers
-from argosy.network_policy.built_in_peers import BuiltInComponent
-from argosy.network_policy.policy import MAX_PORT, IpBlock, NamedPort, Pod, PodPeer, Policy, PolicyPort, Rule
+from argosy._kube.network_policy import built_in_peers
+from argosy._kube.network_policy.built_in_peers import BuiltInComponent
+from argosy._kube.network_policy.policy import MAX_PORT, IpBlock, NamedPort, Pod, PodPeer, Policy, PolicyPort, Rule
 
 T = TypeVar("T")
 Direction = Literal["from", "to"]

@@ -10,22 +10,22 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
-from argosy.host import Host
-from argosy.informer import Informer
-from argosy.network_policy.built_in_peers import parse_built_in_component
-from argosy.network_policy.policy import parse_pod, parse_policy, strip_unused_pod_fields
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.network_policy.built_in_peers import parse_built_in_component
+from argosy._kube.network_policy.policy import parse_pod, parse_policy, strip_unused_pod_fields
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import BUILT_IN_MANAGER, MANAGED_BY_LABEL
+from argosy._kube.objects.selectors import SelectorError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.pod_network.firewall.guard import restore_failure_message
+from argosy._servers.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.network.repair import REPORT_AFTER_BACKOFF_S, RuleLossDetector
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
 from argosy.node_agent.network_policy.policy_table import NFT_TABLE, PolicyTable
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import BUILT_IN_MANAGER, MANAGED_BY_LABEL
-from argosy.objects.selectors import SelectorError
-from argosy.objects.types import JsonObject
-from argosy.pod_network.firewall.guard import restore_failure_message
-from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 
 log = logs.get("node_agent.network_policy.enforcer")
 

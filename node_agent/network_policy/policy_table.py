@@ -10,8 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from argosy.base.well_known import POD_BRIDGE
-from argosy.network_policy.policy import IpBlock, PodPeer
+from argosy._base.well_known import POD_BRIDGE
+from argosy._kube.network_policy.policy import IpBlock, PodPeer
+from argosy._servers.pod_network import ipvs
 from argosy.node_agent.network.nft_table import NftTable
 from argosy.node_agent.network_policy.compiler import (
     DIRECTIONS,
@@ -22,7 +23,6 @@ from argosy.node_agent.network_policy.compiler import (
     SetDefinition,
     short_hash,
 )
-from argosy.pod_network import ipvs
 
 NFT_TABLE: Final = "inet argosy-policy"
 IP_FAMILIES: Final = ((4, "ip", "ipv4_addr"), (6, "ip6", "ipv6_addr"))

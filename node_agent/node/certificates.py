@@ -1,7 +1,7 @@
 """Requests a joined machine's kubelet certificates from the cluster, and renews them before they expire.
 
 The keys are generated on this machine and never leave it. A renewal keeps the key and replaces the certificate file
-atomically, so the two match even after a crash. Their users pick up the new file (`argosy.wire.renewed_tls`).
+atomically, so the two match even after a crash. Their users pick up the new file (`argosy._wire.renewed_tls`).
 Upstream: the kubelet's `rotateCertificates` and `serverTLSBootstrap`.
 """
 
@@ -12,13 +12,13 @@ import math
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
-from argosy.host import Host
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.objects import certificate_requests as requests
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.node_agent.config import Config
-from argosy.objects import certificate_requests as requests
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
 
 log = logs.get("node_agent.node.certificates")
 
@@ -147,7 +147,7 @@ class CertificateRotator:
 
 def _validity(item: CertificateFile) -> tuple[float, float] | None:
     """Return when a certificate is valid, or None if it or its key is missing or damaged."""
-    from argosy.wire import pki, pki_checks
+    from argosy._wire import pki, pki_checks
 
     certificate = pki_checks.read_if_present(item.certificate)
     is_usable = pki_checks.has_key(certificate, pki_checks.read_if_present(item.key))
@@ -156,7 +156,7 @@ def _validity(item: CertificateFile) -> tuple[float, float] | None:
 
 def _request(item: CertificateFile, user: str) -> bytes:
     """Return a CSR signed with the existing key, generating the key if there is no whole one."""
-    from argosy.wire import pki, pki_checks
+    from argosy._wire import pki, pki_checks
 
     if not pki_checks.derive_public_key(key := pki_checks.read_if_present(item.key)):
         key = pki.private_key()
@@ -165,6 +165,6 @@ def _request(item: CertificateFile, user: str) -> bytes:
 
 
 def _write(path: str, certificate: bytes) -> None:
-    from argosy.wire import pki
+    from argosy._wire import pki
 
     pki.write_file(path, certificate, 0o644)

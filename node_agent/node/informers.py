@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from argosy.client import Client
-from argosy.host import Host
-from argosy.informer import Handler, Informer
-from argosy.lookup.optional_informer import OptionalInformer
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Handler, Informer
+from argosy._servers.lookup.optional_informer import OptionalInformer
 
 PODS_BY_NODE = "podsByNode"
 """The field that is added to a cached PodFault, with its target pods, including deleted ones, by node name."""
@@ -23,7 +23,9 @@ PEERS_BY_NODE = "peersByNode"
 
 
 class AnyInformer(Protocol):
-    """An `argosy.informer.Informer` or a view of a shared one. It is kept up to date while `run` runs."""
+    """An `argosy._sdk.controllers.informer.Informer` or a view of a shared one. It is kept up to date while `run`
+    runs.
+    """
 
     @property
     def has_synced(self) -> bool:

@@ -10,12 +10,12 @@ import asyncio
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
-from argosy.lookup.instance_metadata import MetadataError, MetadataService
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._servers.lookup.instance_metadata import MetadataError, MetadataService
 
 log = logs.get("node_agent.node.interruption")
 

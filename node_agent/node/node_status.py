@@ -10,18 +10,23 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta, quantity, storage
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.declared_features import KUBELET_FEATURES
+from argosy._kube.scheduling.taints import parse_taint
+from argosy._servers.pod_network.condition import (
+    BLOCKED_REASON,
+    NETWORK_UNAVAILABLE,
+    RESTORED_REASON,
+    blocked_message,
+)
+from argosy._servers.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.runtime.interface import Image, RuntimeHealth
 from argosy.node_agent.topology import settings
-from argosy.objects import conditions, meta, quantity, storage
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.pod_network.condition import BLOCKED_REASON, NETWORK_UNAVAILABLE, RESTORED_REASON, blocked_message
-from argosy.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
-from argosy.scheduling.declared_features import KUBELET_FEATURES
-from argosy.scheduling.taints import parse_taint
 
 MAX_REPORTED_IMAGES = 50
 

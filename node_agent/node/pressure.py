@@ -10,12 +10,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import durations, meta, quantity
+from argosy._kube.objects.pod_qos import BEST_EFFORT, qos_class
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import taints
 from argosy.node_agent.node.node_status import NodePressure, SignalLevel
 from argosy.node_agent.pod_spec.resources import is_critical
-from argosy.objects import durations, meta, quantity
-from argosy.objects.pod_qos import BEST_EFFORT, qos_class
-from argosy.objects.types import JsonObject
-from argosy.scheduling import taints
 
 MEMORY_SIGNAL: Final = "memory.available"
 NODEFS_SIGNAL, NODEFS_INODES_SIGNAL = "nodefs.available", "nodefs.inodesFree"

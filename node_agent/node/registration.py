@@ -7,10 +7,16 @@ import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from argosy import logs
-from argosy.client import Client
-from argosy.events import EventRecorder
-from argosy.host import Host
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.objects import conditions, meta, quantity, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._servers.pod_network.condition import read_message_file
+from argosy._servers.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
 from argosy.node_agent.config import Config
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.informers import AnyInformer
@@ -29,12 +35,6 @@ from argosy.node_agent.node.node_status import (
 )
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, RuntimeHealth, image_names
 from argosy.node_agent.runtime.relister import Relister
-from argosy.objects import conditions, meta, quantity, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
-from argosy.pod_network.condition import read_message_file
-from argosy.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
 
 log = logs.get("node_agent.node.registration")
 

@@ -7,8 +7,8 @@ import contextlib
 import ctypes
 import os
 
-from argosy import logs
-from argosy.base.syscalls import libc
+from argosy._base import logs
+from argosy._base.syscalls import libc
 
 log = logs.get("node_agent.plugins.folder_watch")
 

@@ -11,9 +11,9 @@ from collections.abc import Callable
 
 from google.protobuf.message import DecodeError
 
+from argosy._base.pb import plugin_registration_pb2 as pb
+from argosy._wire.rpc import Channel, RpcError
 from argosy.node_agent.plugins.plugin import PluginError, PluginHandler, PluginInfo
-from argosy.pb import plugin_registration_pb2 as pb
-from argosy.wire.rpc import Channel, RpcError
 
 GRPC_SERVICE_PATH = "/pluginregistration.Registration/"
 CALL_TIMEOUT_S = 10.0

@@ -13,10 +13,10 @@ import stat
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from argosy import logs
+from argosy._base import logs
+from argosy._wire.rpc import Network
 from argosy.node_agent.plugins.directory_watch import DirectoryWatch
 from argosy.node_agent.plugins.plugin import PluginError, PluginHandler, PluginInfo
-from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.plugins.registry")
 

@@ -10,11 +10,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 
+from argosy._kube.objects import generate, meta, restarts
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import is_sidecar
 from argosy.node_agent.runtime.interface import HASH_ANNOTATION, ContainerState, ContainerStatus
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import generate, meta, restarts
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

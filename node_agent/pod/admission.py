@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from argosy.base.well_known import OS_LABEL
+from argosy._base.well_known import OS_LABEL
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import node_affinity, ports, taints
 from argosy.node_agent.pod_spec import sysctls
 from argosy.node_agent.pod_spec.resources import find_insufficient_resource
 from argosy.node_agent.pod_spec.security import has_strict_groups
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import node_affinity, ports, taints
 
 BUILT_IN_RESOURCES = ("cpu", "memory", "pods", "ephemeral-storage")
 NO_APPARMOR_REJECTION = ("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits
 from argosy.node_agent.runtime.interface import ContainerConfig, Resources
-from argosy.objects.types import JsonObject
 
 
 class AssignmentError(Exception):

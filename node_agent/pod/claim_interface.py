@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 
 class ClaimError(Exception):

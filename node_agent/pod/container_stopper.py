@@ -10,15 +10,15 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Sequence
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.hooks import HookError, run_handler
 from argosy.node_agent.pod_spec.containers import container_field_path, find_container, is_sidecar
 from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, ContainerStatus, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("node_agent.pod.container_stopper")
 

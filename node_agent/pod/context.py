@@ -10,8 +10,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from argosy.events import EventRecorder
-from argosy.host import Host
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.resource import Resource
+from argosy._wire.http import HttpClient
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.assignments import ResourceAssigner
 from argosy.node_agent.pod.claim_interface import ClaimPreparer
@@ -26,12 +29,9 @@ from argosy.node_agent.pod_spec.sysctls import SAFE_SYSCTLS
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import Resources, Runtime
 from argosy.node_agent.runtime.shims import ShimManager
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from argosy.wire.http import HttpClient
 
 if TYPE_CHECKING:
-    from argosy.daemon.tracing import Tracer
+    from argosy._servers.daemon.tracing import Tracer
 
 MAX_PARALLEL_SANDBOX_STARTS = 8
 

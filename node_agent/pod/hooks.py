@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpError, Request
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.probes.http_action import HTTP_INSTEAD_OF_HTTPS, build_request, send_with_redirects
 from argosy.node_agent.pod_spec.field_refs import go_quote
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpError, Request
 
 HOOK_TIMEOUT_S = 86_400.0
 """Upstream sets no limit. The pod's grace period cuts a preStop hook short before this one."""

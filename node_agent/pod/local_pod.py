@@ -9,6 +9,8 @@ from __future__ import annotations
 from enum import Enum
 from typing import Protocol
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.container_stopper import ContainerStopper
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize.resizer import PodResizer
@@ -16,8 +18,6 @@ from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
 from argosy.node_agent.pod.status.reporter import PodStatusReporter
 from argosy.node_agent.pod.status.updater import StatusUpdater
 from argosy.node_agent.runtime.observer import PodStateReader
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 DEFAULT_GRACE_S = 30
 TERMINAL_PHASES = ("Succeeded", "Failed")

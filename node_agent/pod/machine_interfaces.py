@@ -7,10 +7,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits
 from argosy.node_agent.runtime.interface import ContainerStatus, Device, DnsConfig, FilesystemMount, IdRange, Mount
-from argosy.objects.types import JsonObject
 
 WarningRecorder = Callable[[str, str], None]
 """Records a warning event for the pod, given a reason and a message."""

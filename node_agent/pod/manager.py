@@ -6,7 +6,13 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.pod_qos import GUARANTEED, qos_class
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.resources import RESIZE_INFEASIBLE, RESIZE_PENDING
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.registration import NodeStatusManager
@@ -24,12 +30,6 @@ from argosy.node_agent.pod_spec.resources import find_insufficient_resource, is_
 from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
 from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.runtime.shield import finish_despite_cancel
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.pod_qos import GUARANTEED, qos_class
-from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import RESIZE_INFEASIBLE, RESIZE_PENDING
-from argosy.tasks import background
 
 log = logs.get("node_agent.pod.manager")
 

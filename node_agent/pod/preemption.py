@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED, qos_class
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.resources import is_cluster_wide, is_critical, pod_total_nano, resource_names
-from argosy.objects import meta, quantity
-from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED, qos_class
-from argosy.objects.types import JsonObject
 
 PREEMPTION_REASON: Final = "Preempting"
 PREEMPTION_MESSAGE: Final = "Preempted in order to admit critical pod"

@@ -13,16 +13,16 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.pod_spec.environment import CONFIG_MAP_RESOURCE, RUNTIME_CLASS_RESOURCE, SECRET_RESOURCE
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("node_agent.pod.referenced_objects")
 

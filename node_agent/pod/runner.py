@@ -13,8 +13,13 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
-from argosy import logs
-from argosy.api_types.quantities import equal_by_value
+from argosy._base import logs
+from argosy._kube.api_types.quantities import equal_by_value
+from argosy._kube.objects import meta
+from argosy._kube.objects.durations import format_go_duration
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.pod_qos import qos_class
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.actions import ContainerHealth, ContainerToKill, PodActions, compute_actions
 from argosy.node_agent.pod.claim_interface import ClaimError
@@ -31,11 +36,6 @@ from argosy.node_agent.pod_spec.security import has_user_namespace
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, RuntimeFailure, SandboxConfig
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.node_agent.runtime.relister import RELIST_WITHOUT_EVENTS_S
-from argosy.objects import meta
-from argosy.objects.durations import format_go_duration
-from argosy.objects.errors import ApiError
-from argosy.objects.pod_qos import qos_class
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.runner")
 

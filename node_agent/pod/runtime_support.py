@@ -9,12 +9,12 @@ from __future__ import annotations
 import posixpath
 from dataclasses import replace
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.pod_spec.security import has_user_namespace, is_recursive_read_only
 from argosy.node_agent.runtime import interface as rt
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 async def add_user_namespace(context: PodContext, pod: JsonObject, config: rt.SandboxConfig) -> rt.SandboxConfig:

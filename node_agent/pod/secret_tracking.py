@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import os
 
-from argosy import logs
-from argosy.files import atomic_file
-from argosy.host import Rng
-from argosy.objects.types import JsonObject
-from argosy.recording import secret_values
-from argosy.recording.secret_history import SecretHistory
+from argosy._base import logs
+from argosy._base.files import atomic_file
+from argosy._base.host import Rng
+from argosy._diagnosis.recording import secret_values
+from argosy._diagnosis.recording.secret_history import SecretHistory
+from argosy._kube.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.secret_tracking")
 

@@ -16,13 +16,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import durations, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod.images.pull_records import CheckpointStore
 from argosy.node_agent.pod_spec.resources import SYSTEM_CRITICAL_PRIORITY
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
-from argosy.objects import durations, meta
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.node_agent.pod.worker import PodWorker

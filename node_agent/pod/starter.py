@@ -10,8 +10,12 @@ import functools
 from collections.abc import Sequence
 from dataclasses import replace
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.pod_qos import qos_class
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.assignments import AssignmentError
@@ -38,10 +42,6 @@ from argosy.node_agent.pod_spec.sysctls import normalize_name
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.node_agent.runtime.shield import finish_despite_cancel
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.pod_qos import qos_class
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.starter")
 

@@ -22,15 +22,15 @@ import asyncio
 import contextlib
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.container_stopper import run_cleanup_step
 from argosy.node_agent.pod.local_pod import LocalPod, PodStage
 from argosy.node_agent.pod.status.pod_status import PodFailure, reported_readiness
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import meta
-from argosy.tasks import background
 
 ACKNOWLEDGE_AFTER_S: Final = 1.0
 """When a pod that is still stopping reports its new observedGeneration. A quicker stop saves that write."""

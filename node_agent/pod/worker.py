@@ -19,8 +19,12 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.context import PodContext
@@ -31,10 +35,6 @@ from argosy.node_agent.pod.status.pod_status import PodFailure, rejected_status
 from argosy.node_agent.pod.terminator import PodTerminator
 from argosy.node_agent.runtime.interface import ContainerState, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("node_agent.pod.worker")
 

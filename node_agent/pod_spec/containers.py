@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 
 
 def init_and_main_containers(pod: JsonObject) -> list[JsonObject]:

@@ -6,9 +6,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime.interface import DnsConfig
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MAX_NAMESERVERS = 3
 MAX_SEARCH_DOMAINS = 32

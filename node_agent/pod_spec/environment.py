@@ -11,10 +11,10 @@ import binascii
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.env_file import read_variable
 from argosy.node_agent.pod_spec.field_refs import DownwardApiError, resolve_field_ref, resolve_resource_field_ref
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 CONFIG_MAP_RESOURCE = "configmaps"
 SECRET_RESOURCE = "secrets"  # noqa: S105  # a resource's name

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.resources import effective_limit, resource_quantity
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
 
 _ESCAPES = dict(zip('"\\\a\b\f\n\r\t\v', '"\\abfnrtv', strict=True))
 _SUBSCRIPT = re.compile(r"(metadata\.(?:labels|annotations))\['(.*)'\]")

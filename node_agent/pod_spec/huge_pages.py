@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
 
 RESOURCE_PREFIX: Final = "hugepages-"
 HUGE_PAGES_MEDIUM: Final = "HugePages"

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.effective_resources import effective_resources
+from argosy._kube.objects.pod_qos import BEST_EFFORT, GUARANTEED, qos_class
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.pod_spec.containers import init_and_main_containers, is_sidecar
 from argosy.node_agent.runtime.interface import Resources
-from argosy.objects import meta, quantity
-from argosy.objects.effective_resources import effective_resources
-from argosy.objects.pod_qos import BEST_EFFORT, GUARANTEED, qos_class
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims
 
 CFS_PERIOD_US = 100_000
 MIN_QUOTA_US = 1_000

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 UNSUPPORTED_REASON = "UnsupportedWithoutRoot"
 

@@ -6,6 +6,8 @@ import posixpath
 from collections.abc import Sequence
 from dataclasses import replace
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.runtime.interface import (
@@ -17,8 +19,6 @@ from argosy.node_agent.runtime.interface import (
     SELinuxLabel,
 )
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MASKED_PATHS = (
     "/proc/asound", "/proc/acpi", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats",

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects.pod_qos import BURSTABLE, qos_class
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.resources import is_critical, resource_quantity
-from argosy.objects.pod_qos import BURSTABLE, qos_class
-from argosy.objects.types import JsonObject
 
 RESIZE_UNSUPPORTED: Final = "In-place resize of containers with swap is not supported."
 _RESTARTS_FOR_MEMORY: Final = {"resourceName": "memory", "restartPolicy": "RestartContainer"}

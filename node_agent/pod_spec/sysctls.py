@@ -8,9 +8,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 
-from argosy import versions
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 
 FORBIDDEN_REASON = "SysctlForbidden"
 SAFE_SYSCTLS = {

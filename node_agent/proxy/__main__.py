@@ -9,14 +9,22 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
-from argosy.base.well_known import POD_BRIDGE
-from argosy.daemon import event_loop
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.entry import Runnable, build_client, run_together, run_until_signal
-from argosy.daemon.flags import parse
-from argosy.event_series import EventSeriesRecorder
-from argosy.host import real_host
+from argosy._base import logs
+from argosy._base.host import real_host
+from argosy._base.well_known import POD_BRIDGE
+from argosy._kube.objects.load_balancer import FENCING_MARGIN_S
+from argosy._sdk.controllers.event_series import EventSeriesRecorder
+from argosy._servers.daemon import event_loop
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._servers.daemon.entry import Runnable, build_client, run_together, run_until_signal
+from argosy._servers.daemon.flags import parse
+from argosy._servers.pod_network import ipvs, tunnel
+from argosy._servers.pod_network.firewall.accept_rules import NODE_CHAIN_OWNER, AcceptRules
+from argosy._servers.pod_network.firewall.guard import FirewallGuard
+from argosy._servers.pod_network.firewall.watch import RulesetWatch
+from argosy._servers.pod_network.fixed_tables import bridge_table, masquerade_tables
+from argosy._servers.pod_network.kernel import KernelError, query_json
+from argosy._servers.pod_network.pod_routes import PodRoutes
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.command import RECENT_WRITER_PIDS, CommandError
 from argosy.node_agent.network.health import NetworkProblemReporter
@@ -31,14 +39,6 @@ from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy import Config, ServiceProxy
 from argosy.node_agent.proxy.proxy_status import ProxyStatusEndpoints
-from argosy.objects.load_balancer import FENCING_MARGIN_S
-from argosy.pod_network import ipvs, tunnel
-from argosy.pod_network.firewall.accept_rules import NODE_CHAIN_OWNER, AcceptRules
-from argosy.pod_network.firewall.guard import FirewallGuard
-from argosy.pod_network.firewall.watch import RulesetWatch
-from argosy.pod_network.fixed_tables import bridge_table, masquerade_tables
-from argosy.pod_network.kernel import KernelError, query_json
-from argosy.pod_network.pod_routes import PodRoutes
 
 REQUIRED_SYSCTLS: Final = {
     "net/ipv4/ip_forward": "1",

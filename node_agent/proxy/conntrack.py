@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy.service_ports import ServicePort
 

@@ -11,8 +11,8 @@ import shutil
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, Protocol
 
-from argosy import logs
-from argosy.base.ip_families import IpFamily
+from argosy._base import logs
+from argosy._base.ip_families import IpFamily
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import iptables_restore, iptables_rules
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort

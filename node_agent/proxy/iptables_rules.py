@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.base.ip_families import IpFamily
+from argosy._base.ip_families import IpFamily
 from argosy.node_agent.proxy.service_ports import Endpoint, ProxyNodeInfo, ServicePort
 
 MASQUERADE_MARK: Final = "0x4000"

@@ -2,7 +2,7 @@
 
 Each address has a kernel lifetime, which every renewal of this node's lease extends. If the proxy hangs, dies or
 loses the API server, the kernel drops the address before the lease expires and the controller picks another node
-(`argosy.objects.load_balancer`). The lease is kept only while load balancers exist.
+(`argosy._kube.objects.load_balancer`). The lease is kept only while load balancers exist.
 """
 
 from __future__ import annotations
@@ -15,19 +15,19 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
-from argosy.base.ip_families import IPV6, ip_family
-from argosy.base.well_known import VXLAN_DEVICE
-from argosy.client import Client
-from argosy.host import Host
-from argosy.informer import Informer
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.ip_families import IPV6, ip_family
+from argosy._base.well_known import VXLAN_DEVICE
+from argosy._kube.objects import load_balancer as lb
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer
+from argosy._wire import floating_ip
 from argosy.node_agent.network import command
-from argosy.objects import load_balancer as lb
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
-from argosy.wire import floating_ip
 
 log = logs.get("node_agent.proxy.lb_announcer")
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import IpFamily
+from argosy._base.ip_families import IpFamily
 from argosy.node_agent.network.nft_table import NftTable
 from argosy.node_agent.proxy import nftables_rules
 from argosy.node_agent.proxy.iptables import PortsByService

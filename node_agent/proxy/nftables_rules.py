@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.base.ip_families import IpFamily
+from argosy._base.ip_families import IpFamily
 from argosy.node_agent.proxy.iptables_rules import service_hash
 from argosy.node_agent.proxy.service_ports import Endpoint, ProxyNodeInfo, ServicePort
 

@@ -16,13 +16,18 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy import logs
-from argosy.base.ip_families import IpFamily, first_in_family
-from argosy.base.well_known import HEADLESS_LABEL, ZONE_LABEL
-from argosy.client import Client
-from argosy.daemon.flags import option
-from argosy.host import Host
-from argosy.informer import Informer
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.ip_families import IpFamily, first_in_family
+from argosy._base.well_known import HEADLESS_LABEL, ZONE_LABEL
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import SERVICE_NAME_LABEL, service_key
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.daemon.flags import option
+from argosy._servers.pod_network import ipvs
+from argosy._servers.pod_network.firewall.guard import restore_failure_message
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.network.repair import REPORT_AFTER_BACKOFF_S, RuleLossDetector
 from argosy.node_agent.proxy import conntrack, service_ports
@@ -32,11 +37,6 @@ from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager, Loa
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.service_health import ServiceHealthServer
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL, service_key
-from argosy.objects.types import JsonObject
-from argosy.pod_network import ipvs
-from argosy.pod_network.firewall.guard import restore_failure_message
 
 log = logs.get("node_agent.proxy.proxy")
 

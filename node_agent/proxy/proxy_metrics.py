@@ -9,13 +9,13 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from argosy.daemon.exposition import MetricLines, render_family, render_histogram
-from argosy.host import Clock
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.wire.histogram import Histogram
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.exposition import MetricLines, render_family, render_histogram
+from argosy._wire.metrics.histogram import Histogram
 
 SYNC_DURATION_BUCKETS: Final = tuple(0.001 * 2.0**step for step in range(15))
 PROGRAMMING_LATENCY_BUCKETS: Final = (0.25, 0.5, *range(1, 60), *range(60, 120, 5), *range(120, 301, 30))

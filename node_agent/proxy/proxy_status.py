@@ -11,15 +11,15 @@ from typing import Final
 
 import orjson
 
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.exposition import CONTENT_TYPE, process_metrics, render_body
-from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
-from argosy.daemon.zpages import ZPages
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._servers.daemon.zpages import ZPages
+from argosy._wire.metrics.exposition import CONTENT_TYPE, process_metrics, render_body
+from argosy._wire.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 TO_BE_DELETED_TAINT: Final = "ToBeDeletedByClusterAutoscaler"
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._servers.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from argosy.node_agent.network.repair import RuleLossDetector
 from argosy.node_agent.proxy import iptables_rules, nftables_rules
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo
-from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 
 _FRAME: Final = iptables_rules.build_base_rules("IPv4", ProxyNodeInfo(""))
 _SHARED_CHAINS: Final = {(jump.table, jump.builtin_chain) for jump in _FRAME.jumps}

@@ -13,9 +13,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
-from argosy.base.component_pods import CNI_NAME, PROXY_NAME, WorkloadState
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base import logs
+from argosy._base.component_pods import CNI_NAME, PROXY_NAME, WorkloadState
+from argosy._base.well_known import POD_BRIDGE
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy.proxy import Config

@@ -13,7 +13,7 @@ from typing import Final
 
 import orjson
 
-from argosy import logs
+from argosy._base import logs
 
 log = logs.get("node_agent.proxy.service_health")
 

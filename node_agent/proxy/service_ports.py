@@ -11,12 +11,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import IpFamily, canonical_host, join_host_port
-from argosy.base.well_known import HEADLESS_LABEL
-from argosy.objects import load_balancer
-from argosy.objects.endpoint_slice import is_ready
-from argosy.objects.names import normalize_legacy_ip
-from argosy.objects.types import JsonObject
+from argosy._base.ip_families import IpFamily, canonical_host, join_host_port
+from argosy._base.well_known import HEADLESS_LABEL
+from argosy._kube.objects import load_balancer
+from argosy._kube.objects.endpoint_slice import is_ready
+from argosy._kube.objects.names import normalize_legacy_ip
+from argosy._kube.objects.types import JsonObject
 
 PROXY_NAME_LABEL: Final = "service.kubernetes.io/service-proxy-name"
 PROTOCOLS: Final = ("TCP", "UDP", "SCTP")

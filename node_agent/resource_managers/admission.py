@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.histogram import Histogram
 from argosy.node_agent.devices.manager import DeviceManager
 from argosy.node_agent.resource_managers.policies import ResourcePolicies
 from argosy.node_agent.topology import requests, settings
 from argosy.node_agent.topology.hints import NO_PREFERENCE, AdmissionError, TopologyHint
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.wire.histogram import Histogram
 
 if TYPE_CHECKING:
     from argosy.node_agent.topology.cpu_policy import StaticCpuPolicy

@@ -16,8 +16,13 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from argosy import logs
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.pod_qos import GUARANTEED, qos_class
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Network
 from argosy.node_agent.devices.manager import DeviceManager
 from argosy.node_agent.pod.assignments import AssignmentError, KubeletCallbacks, ResourceAssigner
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits, resource_quantity
@@ -29,11 +34,6 @@ from argosy.node_agent.runtime.interface import ContainerConfig, Resources, Runt
 from argosy.node_agent.topology import requests
 from argosy.node_agent.topology.hints import AdmissionError, UnexpectedAdmissionError
 from argosy.node_agent.topology.layout import format_cpuset
-from argosy.objects import meta
-from argosy.objects.pod_qos import GUARANTEED, qos_class
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
-from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.resource_managers")
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.daemon.exposition import MetricLines, render_family, render_histogram
+from argosy._wire.metrics.exposition import MetricLines, render_family, render_histogram
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 
 _COUNTED: Final = {

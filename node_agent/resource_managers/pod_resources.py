@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from argosy import versions
+from argosy._base.pb import pod_resources_pb2 as pb
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Code, RpcError
 from argosy.node_agent.pod.claim_interface import ClaimPreparer, PreparedClaim
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.node_agent.topology import requests
 from argosy.node_agent.topology.hints import NumaNodeSet
 from argosy.node_agent.topology.memory_policy import MemoryBlock
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.pb import pod_resources_pb2 as pb
-from argosy.wire.rpc import Code, RpcError
 
 
 def build_list_response(managers: ResourceManagers, claims: ClaimPreparer, pods: Iterable[JsonObject]) -> bytes:

@@ -9,12 +9,12 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Final
 
-from argosy.daemon.exposition import MetricLines, render_family
+from argosy._base.tasks import background
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.exposition import MetricLines, render_family
+from argosy._wire.rpc import Call, Methods, Network, RpcError
 from argosy.node_agent.pod.claim_interface import ClaimPreparer
 from argosy.node_agent.resource_managers.managers import ResourceManagers
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
-from argosy.wire.rpc import Call, Methods, Network, RpcError
 
 GRPC_SERVICE_PATH: Final = "/v1.PodResourcesLister/"
 METRIC_NAME_BY_METHOD: Final = {"List": "list", "Get": "get", "GetAllocatableResources": "get_allocatable"}

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from argosy._kube.objects import quantity
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine import hardware
 from argosy.node_agent.machine.facts import read_meminfo
@@ -16,7 +17,6 @@ from argosy.node_agent.node.node_status import Capacity, SignalLevel, allocatabl
 from argosy.node_agent.topology import settings
 from argosy.node_agent.topology.hints import TopologyPolicy
 from argosy.node_agent.topology.layout import MachineTopology
-from argosy.objects import quantity
 
 if TYPE_CHECKING:
     from argosy.node_agent.topology.cpu_policy import StaticCpuPolicy

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.node_agent.runtime.interface import ContainerState, Resources, Runtime, RuntimeFailure
 
 log = logs.get("node_agent.resource_managers.shared_pool")

@@ -6,9 +6,9 @@ import json
 import os
 from typing import Protocol
 
-from argosy import logs
-from argosy.files import atomic_file
-from argosy.objects.types import JsonObject
+from argosy._base import logs
+from argosy._base.files import atomic_file
+from argosy._kube.objects.types import JsonObject
 
 log = logs.get("node_agent.resource_managers.state_file")
 

@@ -14,9 +14,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy import logs, yaml_io
+from argosy._base import logs, yaml_io
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime import interface as rt
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.runtime.cdi")
 

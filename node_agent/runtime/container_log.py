@@ -14,8 +14,8 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequen
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects.times import parse_rfc3339
 from argosy.node_agent.runtime import rotated_logs
-from argosy.objects.times import parse_rfc3339
 
 CHUNK_BYTES: Final = 64 << 10
 MAX_LINE_BYTES: Final = 1 << 20

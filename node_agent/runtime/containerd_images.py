@@ -15,13 +15,13 @@ import stat
 import subprocess
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.files.open_files import sync_file_system
+from argosy._base import syscalls
+from argosy._base.files.open_files import sync_file_system
+from argosy._base.pb import containerd_snapshots_pb2 as pb
+from argosy._base.pb import cri_pb2
+from argosy._base.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.node_agent.runtime.interface import UNSUPPORTED, FilesystemMount, RuntimeFailure
-from argosy.pb import containerd_snapshots_pb2 as pb
-from argosy.pb import cri_pb2
-from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
-from argosy.wire.rpc import Channel, Code, RpcError
 
 SNAPSHOTS_SERVICE: Final = "/containerd.services.snapshots.v1.Snapshots/"
 NAMESPACE_METADATA: Final = {"containerd-namespace": "k8s.io"}

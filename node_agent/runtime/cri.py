@@ -13,8 +13,11 @@ from typing import TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy.base.errors import describe_error
-from argosy.files import unpack_markers
+from argosy._base.errors import describe_error
+from argosy._base.files import unpack_markers
+from argosy._base.pb import containerd_events_pb2 as events_pb
+from argosy._base.pb import cri_pb2 as pb
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.node_agent.runtime import cdi, cni_results, containerd_images, pod_link, runc_rules
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import (
@@ -32,9 +35,6 @@ from argosy.node_agent.runtime.cri_convert import (
 from argosy.node_agent.runtime.process_starts import ProcessStarts
 from argosy.node_agent.runtime.pull_progress import await_unless_stalled
 from argosy.node_agent.runtime.shield import continue_in_background, finish_despite_cancel
-from argosy.pb import containerd_events_pb2 as events_pb
-from argosy.pb import cri_pb2 as pb
-from argosy.wire.rpc import Channel, Code, RpcError
 
 RUNTIME_SERVICE = "/runtime.v1.RuntimeService/"
 IMAGE_SERVICE = "/runtime.v1.ImageService/"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from argosy._base.pb import cri_pb2 as pb
 from argosy.node_agent.runtime import interface as rt
-from argosy.pb import cri_pb2 as pb
 
 _NS_PER_S = 1_000_000_000
 _PROTOCOLS = {"TCP": pb.TCP, "UDP": pb.UDP, "SCTP": pb.SCTP}

@@ -22,10 +22,10 @@ import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from argosy.host import Host
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.shield import continue_in_background, finish_despite_cancel
-from argosy.objects.types import JsonObject
 
 FAKE_ANNOTATION_PREFIX = "fake.argosy.dev/"
 NUMERIC_ANNOTATIONS = ("exit-after-s", "exit-code", "stop-after-s")

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.daemon.api_calls import ObservedChannel
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._servers.daemon.api_calls import ObservedChannel
+from argosy._wire.rpc import Channel, RpcError
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
-from argosy.wire.rpc import Channel, RpcError
 
 OPERATION_BY_METHOD: Final = {
     "Version": "version",

@@ -11,7 +11,7 @@ import asyncio
 from collections.abc import Iterable, Mapping
 from typing import Final, Protocol
 
-from argosy import logs
+from argosy._base import logs
 from argosy.node_agent.runtime.interface import Runtime, RuntimeFailure
 
 log = logs.get("node_agent.runtime.leaked_addresses")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from argosy.base.ip_families import ip_family
+from argosy._base.ip_families import ip_family
 from argosy.node_agent.runtime.interface import (
     NOT_FOUND,
     ContainerState,

@@ -14,8 +14,7 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from argosy import logs
-from argosy.base import syscalls
+from argosy._base import logs, syscalls
 from argosy.node_agent.runtime import cni_results
 
 log = logs.get("node_agent.runtime.pod_link")

@@ -13,10 +13,10 @@ from typing import Any, TypeVar
 
 from google.protobuf.message import DecodeError
 
+from argosy._base.pb import containerd_events_pb2 as events_pb
+from argosy._base.tasks import background
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.node_agent.runtime import interface as rt
-from argosy.pb import containerd_events_pb2 as events_pb
-from argosy.tasks import background
-from argosy.wire.rpc import Channel, Code, RpcError
 
 DOWNLOADS_METHOD = "/containerd.services.content.v1.Content/ListStatuses"
 NAMESPACE_METADATA = {"containerd-namespace": "k8s.io"}

@@ -9,8 +9,9 @@ import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from argosy import logs
-from argosy.host import Host
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import (
     UNSUPPORTED,
@@ -20,7 +21,6 @@ from argosy.node_agent.runtime.interface import (
     RuntimeFailure,
     Sandbox,
 )
-from argosy.tasks import background
 
 log = logs.get("node_agent.runtime.relister")
 

@@ -12,7 +12,7 @@ import shutil
 import tempfile
 from typing import Final
 
-from argosy.files import atomic_file
+from argosy._base.files import atomic_file
 
 COMPRESSED_SUFFIX: Final = ".gz"
 _GONE: Final = " (deleted)"

@@ -16,8 +16,8 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
+from argosy._base.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 from argosy.node_agent.runtime.interface import START_ERROR_ANNOTATION, ContainerConfig, Mount
-from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 IMPOSSIBLE_COMMAND: Final = "/dev/null/rejected"
 _RUNTIME_MOUNTS: Final = ("/etc/hostname", "/etc/resolv.conf")

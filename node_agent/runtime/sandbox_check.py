@@ -17,11 +17,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
-from argosy.files import atomic_file
+from argosy._base import logs
+from argosy._base.files import atomic_file
+from argosy._wire.rpc import Channel
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri import CriRuntime
-from argosy.wire.rpc import Channel
 
 log = logs.get("node_agent.runtime.sandbox_check")
 

@@ -11,8 +11,8 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import Any, Final, ParamSpec, TypeVar
 
-from argosy import logs
-from argosy.tasks import background
+from argosy._base import logs
+from argosy._base.tasks import background
 
 log = logs.get("node_agent.runtime.shield")
 

@@ -19,8 +19,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
-from argosy import logs
-from argosy.base.processes import read_stat
+from argosy._base import logs
+from argosy._base.processes import read_stat
 
 CONTAINERD_NAMESPACE: Final = "k8s.io"
 SHIM_BINARY: Final = "containerd-shim-runc-v2"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from opentelemetry.trace import SpanKind, StatusCode
 
-from argosy.daemon.tracing import Tracer
-from argosy.wire.rpc import Channel, Metadata, RpcError
+from argosy._servers.daemon.tracing import Tracer
+from argosy._wire.rpc import Channel, Metadata, RpcError
 
 
 class TracedChannel:

@@ -5,13 +5,13 @@ Containers of Guaranteed pods that request whole CPUs get them exclusively, and 
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.resources import resource_quantity
 from argosy.node_agent.topology import cpu_choice, requests, settings
 from argosy.node_agent.topology.cpu_choice import CpuSet
 from argosy.node_agent.topology.hints import AdmissionError, NumaNodeSet, TopologyHint, generate_hints
 from argosy.node_agent.topology.layout import MachineTopology, format_cpuset, parse_cpuset
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 def exclusive_cpu_count(pod: JsonObject, container: JsonObject | None = None) -> int:

@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.topology import requests
 from argosy.node_agent.topology.hints import (
@@ -20,8 +22,6 @@ from argosy.node_agent.topology.hints import (
     narrowness_key,
 )
 from argosy.node_agent.topology.layout import MachineTopology
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import TypeVar
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.effective_resources import effective_resources, has_pod_level_resources
+from argosy._kube.objects.pod_qos import GUARANTEED, qos_class
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import is_sidecar
-from argosy.objects import meta
-from argosy.objects.effective_resources import effective_resources, has_pod_level_resources
-from argosy.objects.pod_qos import GUARANTEED, qos_class
-from argosy.objects.types import JsonObject
 
 T = TypeVar("T")
 

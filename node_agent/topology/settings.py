@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base import booleans
+from argosy._base import booleans
+from argosy._kube.objects import quantity
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.topology.layout import parse_cpuset
-from argosy.objects import quantity
 
 RESERVABLE_RESOURCES: Final = ("cpu", "memory", "ephemeral-storage")
 FULL_PCPUS_ONLY_OPTION: Final = "full-pcpus-only"

@@ -13,8 +13,8 @@ import os
 import shutil
 from dataclasses import replace
 
+from argosy._kube.objects.times import rfc3339
 from argosy.node_agent.volumes.source import Payload, ProjectedFile
-from argosy.objects.times import rfc3339
 
 DATA_LINK_NAME = "..data"
 _NEW_DATA = "..data_tmp"

@@ -10,19 +10,19 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from argosy.base.well_known import HOSTNAME_LABEL
+from argosy._base.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy._base.well_known import HOSTNAME_LABEL
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import lost_volumes
+from argosy._kube.scheduling import volume_binding as matching
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.volumes import local_disk, mount_options, nfs
 from argosy.node_agent.volumes.csi import pvc_resize
 from argosy.node_agent.volumes.host_path import ensure_host_path
 from argosy.node_agent.volumes.ownership import apply_fs_group
 from argosy.node_agent.volumes.source import VolumeContext, is_read_only
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling import lost_volumes
-from argosy.scheduling import volume_binding as matching
-from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 
 class _PvcBackedVolume:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import os
 
+from argosy._kube.objects import quantity
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.pod_spec.resources import pod_limits
 from argosy.node_agent.volumes import mounts
 from argosy.node_agent.volumes.source import VolumeContext
-from argosy.objects import quantity
 
 
 class EmptyDirVolume:

@@ -6,9 +6,9 @@ import os
 import stat
 from collections.abc import Callable
 
+from argosy._base.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy._kube.scheduling import lost_volumes
 from argosy.node_agent.volumes.source import VolumeContext
-from argosy.scheduling import lost_volumes
-from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 _CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
     "Directory": (stat.S_ISDIR, "a directory"),

@@ -12,11 +12,11 @@ import weakref
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.files.mounts import is_mount_point
+from argosy._base.files.mounts import is_mount_point
+from argosy._base.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.runtime.shield import finish_despite_cancel
 from argosy.node_agent.volumes.source import VolumeContext, is_read_only
-from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 DEFAULT_FS_TYPE: Final = "ext4"
 _FORMAT_FLAGS: Final = {"ext3": ("-F", "-m0"), "ext4": ("-F", "-m0"), "xfs": ("-f",)}

@@ -26,21 +26,21 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy import logs
-from argosy.base.errors import describe_error
-from argosy.client import Client
-from argosy.events import EventRecorder
-from argosy.files import atomic_file
-from argosy.host import Host
-from argosy.informer import Informer
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.files import atomic_file
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.controllers.informer import Informer
+from argosy._sdk.controllers.work_queue import WorkQueue, run_workers
 from argosy.node_agent.volumes import mount_options
 from argosy.node_agent.volumes.local.contents import SnapshotContentReconciler
 from argosy.node_agent.volumes.local.copier import BlockingCallRunner, VolumeCopier
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
-from argosy.work_queue import WorkQueue, run_workers
 
 log = logs.get("node_agent.volumes.local_path")
 

@@ -1,13 +1,13 @@
-"""Keeps a pod waiting while the data of one of its volumes is lost (`argosy.scheduling.lost_volumes`)."""
+"""Keeps a pod waiting while the data of one of its volumes is lost (`argosy._kube.scheduling.lost_volumes`)."""
 
 from __future__ import annotations
 
 import os
 from dataclasses import dataclass
 
-from argosy.scheduling import lost_volumes
-from argosy.scheduling.lost_volumes import LocalData
-from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy._base.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy._kube.scheduling import lost_volumes
+from argosy._kube.scheduling.lost_volumes import LocalData
 
 
 @dataclass(frozen=True)

@@ -9,10 +9,10 @@ import os
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.files.mounts import is_mount_point
+from argosy._base.files.mounts import is_mount_point
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.volumes import mounts
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 _OLD_OPTIONS: Final = "volume.beta.kubernetes.io/mount-options"
 _NOATIME, _RELATIME, _STRICTATIME = 1024, 1 << 21, 1 << 24

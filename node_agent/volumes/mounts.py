@@ -6,8 +6,8 @@ import os
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from argosy.base.syscalls import check_libc_result, libc
-from argosy.files.mounts import mounts_below
+from argosy._base.files.mounts import mounts_below
+from argosy._base.syscalls import check_libc_result, libc
 
 MS_RDONLY = 1
 MS_NOSUID = 2

@@ -13,11 +13,11 @@ import signal
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.files.mounts import mounts_below
+from argosy._base.files.mounts import mounts_below
+from argosy._base.tasks import background
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.volumes import mount_options
 from argosy.node_agent.volumes.source import VolumeContext
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 PLUGIN_DIR_NAME: Final = "kubernetes.io~nfs"
 MOUNT_TIMEOUT_S: Final = 150.0

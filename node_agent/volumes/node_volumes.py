@@ -12,10 +12,15 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
-from argosy import logs, versions
-from argosy.base.errors import describe_error
-from argosy.files.mounts import is_mount_point, mounts_below
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.files.mounts import is_mount_point, mounts_below
+from argosy._base.host import Clock
+from argosy._base.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy._kube import versions
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.machine import NodeContext, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import FilesystemStats, VolumeError, VolumeLocation, WarningRecorder
 from argosy.node_agent.pod_spec.environment import PodRuntimeInfo, expand_variables
@@ -29,10 +34,6 @@ from argosy.node_agent.volumes.loss_check import LossCheck
 from argosy.node_agent.volumes.source import VolumeContext, VolumePlugin, is_read_only
 from argosy.node_agent.volumes.sources import VOLUME_PLUGINS
 from argosy.node_agent.volumes.tokens import TokenCache
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.tasks.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
 
 if TYPE_CHECKING:
     from argosy.node_agent.volumes.csi.manager import CsiManager

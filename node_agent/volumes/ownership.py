@@ -6,10 +6,10 @@ import asyncio
 import os
 import stat
 
+from argosy._base.tasks.bounded_io import call_with_timeout
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.volumes.source import VolumeContext
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.tasks.bounded_io import call_with_timeout
 
 OWNERSHIP_TIMEOUT_S = 3600.0
 """The timeout for changing a volume's ownership. It is long because there may be millions of files."""

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import posixpath
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.volumes import atomic
 from argosy.node_agent.volumes.empty_dir import create_empty_dir, memory_limit_bytes
 from argosy.node_agent.volumes.source import Payload, VolumeContext
-from argosy.objects.types import JsonObject
 
 
 def write_volume_payload(context: VolumeContext, payload: Payload, *, in_memory: bool) -> str:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.environment import ContainerConfigError, decode_data
 from argosy.node_agent.pod_spec.field_refs import DownwardApiError, resolve_field_ref, resolve_resource_field_ref
 from argosy.node_agent.volumes.source import DEFAULT_FILE_MODE, ProjectedFile, VolumeContext, validate_relative_path
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 DEFAULT_TOKEN_EXPIRATION_S = 3600
 

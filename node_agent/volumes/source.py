@@ -6,7 +6,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.lost_volumes import LocalData
 from argosy.node_agent.machine.machine import NodeContext, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import VolumeError, WarningRecorder
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
@@ -14,9 +17,6 @@ from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
 from argosy.node_agent.volumes.certificates.sources import CertificateSources
 from argosy.node_agent.volumes.loss_check import LossCheck
 from argosy.node_agent.volumes.tokens import TokenCache
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.lost_volumes import LocalData
 
 DEFAULT_FILE_MODE = 0o644
 

@@ -10,7 +10,7 @@ import contextlib
 import os
 import stat
 
-from argosy.files.mounts import is_mount_point
+from argosy._base.files.mounts import is_mount_point
 from argosy.node_agent.volumes import mounts
 
 MAX_SYMLINKS = 40

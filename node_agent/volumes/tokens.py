@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy import logs
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.machine import ObjectSource
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 RENEW_AT_LIFETIME_FRACTION = 0.8
 MAX_AGE_S = 24 * 3600.0

@@ -13,8 +13,8 @@ import socket
 from typing import Any
 from unittest import mock
 
+from argosy._faults.simulation.core.shared_watches import ADMIN
 from argosy.control_plane.apiserver.edges.rest import connections, start
-from argosy.simulation.core.shared_watches import ADMIN
 from argosy.testing.simulated.simulation import Simulation
 
 WATCH_S = 40.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from pathlib import Path
 
-from argosy.why import rules
+from argosy._diagnosis.why import rules
 
 _BUILDERS = frozenset({"Finding", "Step", "Suspicion", "StartError", "build_finding", "_build_finding"})
 _RESULT_TYPES = ("FilterDetail", "Rejection")

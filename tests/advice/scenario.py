@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 IMAGE = "busybox:1.35"
 Action = JsonObject | str | float | Callable[[Any], object]
@@ -26,8 +26,8 @@ class Scenario:
 
     name: str
     rules: str
-    """The functions in `argosy.why.rules` that must produce the cause or the advice, each as `module.function`,
-    separated by spaces.
+    """The functions in `argosy._diagnosis.why.rules` that must produce the cause or the advice, each as
+    `module.function`, separated by spaces.
     """
     mistake: Sequence[Action]
     about: str

@@ -19,12 +19,12 @@ from unittest import mock
 
 import typer
 
+from argosy._faults.simulation.core import volumes
+from argosy._faults.simulation.scenario import PROVISIONER
+from argosy._kube.objects import selectors as label_selectors
+from argosy._kube.objects import storage
+from argosy._kube.objects.types import JsonObject
 from argosy.cli.app import build_app
-from argosy.objects import selectors as label_selectors
-from argosy.objects import storage
-from argosy.objects.types import JsonObject
-from argosy.simulation.core import volumes
-from argosy.simulation.scenario import PROVISIONER
 from argosy.testing.simulated.cluster import SimulatedCluster
 from argosy.testing.simulated.simulation import Simulation
 from tests.advice.rest_bridge import RestBridge

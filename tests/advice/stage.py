@@ -13,19 +13,19 @@ from dataclasses import replace
 from pathlib import Path
 from types import FrameType
 
-from argosy import discovery
-from argosy.client import Client
-from argosy.host import Clock
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.manifests.applying import Applier
-from argosy.sdk.manifests.reading import Manifest
+from argosy._base.host import Clock
+from argosy._diagnosis.why import Explanation, Finding, live
+from argosy._diagnosis.why.rules.phrases import format_object_name
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk import discovery
+from argosy._sdk.client import Client
+from argosy._sdk.manifests.applying import Applier
+from argosy._sdk.manifests.reading import Manifest
 from argosy.testing.base_cluster import BaseCluster
-from argosy.why import Explanation, Finding, live
-from argosy.why.rules.phrases import format_object_name
 from tests.advice.scenario import Action, Scenario
 
-RULES_PACKAGE = "argosy.why.rules."
+RULES_PACKAGE = "argosy._diagnosis.why.rules."
 EDITOR = """sh -c 'kubectl patch --local -f "$0" --type="$EDIT_TYPE" -p "$EDIT" -o yaml > "$0~" && mv "$0~" "$0"'"""
 """Applies a scenario's edit to a file, and so to whichever object the suggested command has opened."""
 

@@ -49,7 +49,7 @@ import traceback
 from argosy.testing import CommandFailed
 from tests.bench.bench import Bench, CannotMeasure
 from tests.bench.table import Table, machine_info
-from tests.termination import interrupt_on_termination
+from tests.runner.termination import interrupt_on_termination
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),

@@ -15,7 +15,7 @@ from tests.bench import peers
 from tests.bench.bench import Bench, median, require_programs
 from tests.bench.rest import Server, configmaps_path
 from tests.bench.table import Cell, Table
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 ROUNDS = 3
 WRITES = ((1, 200), (32, 1000))

@@ -18,8 +18,8 @@ from pathlib import Path
 
 from argosy.testing import Cluster
 from tests.bench import usage
-from tests.ports import free_ports
 from tests.root import ROOT
+from tests.support.ports import free_ports
 
 EXAMPLES = ROOT / "deploy" / "examples"
 STEP = re.compile(r"✓ (?P<what>.*?)\s+(?P<seconds>[\d.]+) s$", re.MULTILINE)

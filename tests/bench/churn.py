@@ -11,7 +11,7 @@ import os
 import time
 from collections.abc import Iterator
 
-from argosy.client import Client
+from argosy._sdk.client import Client
 from tests.bench import usage
 from tests.bench.bench import Bench
 from tests.bench.table import Table

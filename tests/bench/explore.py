@@ -13,7 +13,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-from argosy.base.verdict import Verdict
+from argosy._base.verdict import Verdict
 from tests.bench.bench import Bench, CannotMeasure
 from tests.bench.table import Table
 from tests.operators import wide

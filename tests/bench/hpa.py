@@ -10,9 +10,9 @@ import asyncio
 import time
 from collections.abc import Iterator
 
-from argosy.client import Client
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.testing import Cluster
 from tests.bench.bench import Bench, median
 from tests.bench.table import Table

@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 from argosy.testing import Cluster
 from tests.bench import usage
 from tests.bench.bench import EXAMPLES, Bench, CannotMeasure, median, require_programs, terminate, wait_until

@@ -10,9 +10,9 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from argosy.deploy.chaos.verdict.transactions.check import check_isolation
+from argosy._faults.chaos_test.transactions.check import check_isolation
 from tests.bench.table import Table
-from tests.unit.deploy.chaos.verdict.transactions.histories import Database
+from tests.unit.argosy._faults.chaos_test.transactions.histories import Database
 
 if TYPE_CHECKING:
     from tests.bench.bench import Bench

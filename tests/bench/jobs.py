@@ -6,9 +6,9 @@ import asyncio
 import time
 from collections.abc import Iterator
 
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.testing import Cluster
 from tests.bench import usage
 from tests.bench.bench import Bench, median, quantile

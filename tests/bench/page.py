@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from argosy.ui import page as pages
+from argosy._diagnosis.ui import page as pages
 from tests.bench.bench import Bench, median, quantile
 from tests.bench.table import Table
 from tests.page.browser import launch_chromium, open_page, slider

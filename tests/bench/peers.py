@@ -18,11 +18,11 @@ from pathlib import Path
 
 import yaml
 
+from argosy._wire import pki
+from argosy._wire.http import insecure_tls_context
 from argosy.testing import Cluster
-from argosy.wire import pki
-from argosy.wire.http import insecure_tls_context
 from tests.bench.bench import CannotMeasure, terminate, wait_until
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 TOKEN = "bench"
 START_S = 180.0

@@ -8,9 +8,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from argosy.client import Client
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.resource import PatchType
 
 NODES = 500
 CONTROLLERS = 3

@@ -12,14 +12,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from argosy import Client
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.grpc_network import GrpcNetwork
 from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.spec.layout import Layout
 from argosy.node_agent.pod_spec.security import container_security, sandbox_security
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri import CriRuntime
-from argosy.objects.types import JsonObject
 from argosy.testing import Cluster
-from argosy.wire.grpc_network import GrpcNetwork
 from tests.bench import whole_clusters
 from tests.bench.bench import Bench, CannotMeasure, median, quantile
 from tests.bench.table import Table

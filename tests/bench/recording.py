@@ -16,9 +16,9 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
+from argosy._diagnosis.recording.part import FLUSH_INTERVAL_S
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
-from argosy.recording.part import FLUSH_INTERVAL_S
 from argosy.testing import Cluster
 from tests.bench.bench import Bench
 from tests.bench.table import Table

@@ -17,8 +17,8 @@ from typing import Any
 
 import yaml
 
+from argosy._wire.http import insecure_tls_context
 from argosy.testing import Cluster
-from argosy.wire.http import insecure_tls_context
 from tests.bench import usage
 from tests.bench.bench import CannotMeasure
 

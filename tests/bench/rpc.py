@@ -1,6 +1,6 @@
 """Measures the API server's request rates over gRPC, as Argosy's components use it: ConfigMaps, 3 etcd members, TLS.
 
-The requests come from argosy.client in this process.
+The requests come from argosy._sdk.client in this process.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
-from argosy.client import Client
+from argosy._sdk.client import Client
 from tests.bench.bench import Bench
 from tests.bench.table import Table
 

@@ -16,14 +16,14 @@ from pathlib import Path
 
 import orjson
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.testing import Cluster
 from tests.bench import peers, usage
 from tests.bench.bench import Bench, CannotMeasure, median, require_programs
 from tests.bench.rest import Server
 from tests.bench.table import Table
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 NODES = (500, 5000)
 PODS = 1000

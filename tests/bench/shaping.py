@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from argosy.node_agent.faults.network import netem_links
 from tests.bench.bench import Bench, CannotMeasure, median
 from tests.bench.table import Table
-from tests.pod_lab import SERVICES, Lab, measure_bits_per_s, on_pod, open_lab
+from tests.support.pod_lab import SERVICES, Lab, measure_bits_per_s, on_pod, open_lab
 
 ROUNDS = 9
 ROUND_S = 2.0

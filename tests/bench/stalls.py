@@ -26,10 +26,10 @@ from unittest import mock
 
 import yaml
 
-from argosy.daemon.event_loop import THRESHOLD_ENV_VAR
+from argosy._servers.daemon.event_loop import THRESHOLD_ENV_VAR
+from argosy._wire.http import insecure_tls_context
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster
-from argosy.wire.http import insecure_tls_context
 from tests.bench import stalls_inputs as inputs
 from tests.bench.bench import Bench, CannotMeasure, require_programs, wait_until
 from tests.bench.table import Table

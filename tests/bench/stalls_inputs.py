@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 CRDS_PER_GROUP = 10
 CHART_APPS = 20

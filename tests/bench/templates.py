@@ -28,7 +28,7 @@ from tests.bench import usage
 from tests.bench.bench import EXAMPLES, Bench, CannotMeasure, median, require_programs
 from tests.bench.table import Table
 from tests.bench.whole_clusters import children_cpu_s
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 ROUNDS = 3
 ROWS = 300_000

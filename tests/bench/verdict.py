@@ -10,9 +10,9 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from argosy.deploy.chaos.verdict.anomalies import build_final_read, compare
-from argosy.deploy.chaos.verdict.history import ClientOperation, Value
-from argosy.deploy.chaos.verdict.traffic.keys import MIN_KEYS, Keys
+from argosy._faults.chaos_test.anomalies import build_final_read, compare
+from argosy._faults.chaos_test.history import ClientOperation, Value
+from argosy._faults.chaos_test.traffic.keys import MIN_KEYS, Keys
 from tests.bench.table import Table
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 
-from argosy.client import Client
+from argosy._sdk.client import Client
 from tests.bench import usage
 from tests.bench.bench import Bench
 from tests.bench.table import Table

@@ -23,7 +23,7 @@ from tests.bench import peers, usage
 from tests.bench.bench import Bench, CannotMeasure, median
 from tests.bench.table import Table, ratio
 from tests.peers import real_cluster
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 THIS_ARGOSY = (sys.executable, "-m", "argosy.cli")
 

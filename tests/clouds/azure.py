@@ -14,8 +14,8 @@ from typing import Any
 
 from werkzeug import Request, Response
 
-from argosy.host import real_host
-from argosy.wire import pki
+from argosy._base.host import real_host
+from argosy._wire import pki
 from tests.clouds.loopback import ISOLATED_SDK_ENV, Handler, json_response, paginate, serve_on_loopback
 
 SUBSCRIPTION, RESOURCE_GROUP, TENANT, LOCATION = "0000-1111", "Shop-RG", "2222-3333", "westeurope"

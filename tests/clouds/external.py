@@ -8,13 +8,13 @@ from __future__ import annotations
 import asyncio
 import sys
 
+from argosy._base.host import real_host
+from argosy._servers.daemon import flags
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Tls
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.externalgrpc import service
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.daemon import flags
-from argosy.host import real_host
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
 
 
 async def serve(folder: str, address: str, *arguments: str) -> None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from argosy._base.host import real_host
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import (
     Instance,
@@ -16,9 +17,8 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     read_provider_snapshot,
 )
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.host import real_host
-from tests.clock import ManualClock
 from tests.clouds import aws, azure, gce
+from tests.support.clock import ManualClock
 
 DISCOVERY = {"aws": aws.DISCOVERY, "gce": gce.DISCOVERY, "azure": azure.DISCOVERY}
 

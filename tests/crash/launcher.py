@@ -21,9 +21,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import argosy
-from argosy.wire.http import StreamHttpClient
-from argosy.wire.http2.caller import Http2Channel
-from tests.forks import Surroundings, run_forked
+from argosy._wire.http import StreamHttpClient
+from argosy._wire.http2.caller import Http2Channel
+from tests.runner.forks import Surroundings, run_forked
 
 PRODUCT = os.path.dirname(argosy.__file__)
 PATH_ARGUMENT = {

@@ -14,7 +14,10 @@ from typing import Any
 
 import yaml
 
-from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
+from argosy._base.host import real_host
+from argosy._base.well_known import UPGRADE_CORDON_ANNOTATION
+from argosy._diagnosis.recording import file as recording_file
+from argosy._wire import pki
 from argosy.deploy.images import oci
 from argosy.deploy.images.pull_cache import blobs
 from argosy.deploy.images.store import entries
@@ -27,10 +30,7 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import KUBELET_PORT
-from argosy.host import real_host
-from argosy.recording import file as recording_file
 from argosy.testing import run
-from argosy.wire import pki
 from tests.crash import steps
 from tests.crash.sites import Site
 from tests.crash.sweep import Scenario

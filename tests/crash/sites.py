@@ -16,8 +16,10 @@ from typing import Any
 import yaml
 from typer.testing import CliRunner
 
-from argosy.base import well_known
-from argosy.base.errors import UserError
+from argosy._base import well_known
+from argosy._base.errors import UserError
+from argosy._diagnosis.recording import recording_dir as recording_folder
+from argosy._kube.objects import meta
 from argosy.cli.app import build_app
 from argosy.deploy.images import node_images
 from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
@@ -25,8 +27,6 @@ from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta
-from argosy.recording import recording_dir as recording_folder
 from tests.crash import launcher
 from tests.e2e import host
 

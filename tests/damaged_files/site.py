@@ -15,7 +15,8 @@ import urllib.request
 from dataclasses import replace
 from pathlib import Path
 
-from argosy.client import Client
+from argosy._base.host import RealRng
+from argosy._sdk.client import Client
 from argosy.deploy.images import oci
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.lifecycle.backup import archive, cluster_files
@@ -25,7 +26,6 @@ from argosy.deploy.nodes import disks
 from argosy.deploy.nodes.node import CRICTL_PATH
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT, Layout
-from argosy.host import RealRng
 from argosy.testing import Cluster, CommandFailed
 from tests.e2e import commands, registry
 from tests.root import ROOT

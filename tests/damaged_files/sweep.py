@@ -19,11 +19,11 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from argosy._kube.objects.errors import ApiError
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec import live_processes
 from argosy.deploy.spec.entries import Area
-from argosy.objects.errors import ApiError
 from argosy.testing import CommandFailed
 from tests.damaged_files import live, trials
 from tests.damaged_files.damage import Damage

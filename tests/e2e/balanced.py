@@ -16,11 +16,11 @@ from pathlib import Path
 import pytest
 
 from argosy import Client
-from argosy.sdk.config.search import find_server
+from argosy._sdk.config.search import find_server
 from argosy.testing import Cluster, leftovers, service_accounts
 from tests.bench import peers
 from tests.e2e.balancer import Balancer
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 UPSTREAM = pytest.param("upstream", marks=[pytest.mark.soak, pytest.mark.upstream])
 

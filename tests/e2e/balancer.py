@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from argosy import real_host
-from argosy.objects import errors
-from argosy.sdk.loop_thread import LoopThread
-from argosy.wire.http import insecure_tls_context
-from argosy.wire.pki import CertificateAuthority
+from argosy._kube.objects import errors
+from argosy._sdk.blocking.loop_thread import LoopThread
+from argosy._wire.http import insecure_tls_context
+from argosy._wire.pki import CertificateAuthority
 
 # No client pipelines its requests, so each one starts a new read.
 REQUEST_LINE = re.compile(rb"([A-Z]+ /\S*) HTTP/1\.1\r\n")

@@ -1,4 +1,4 @@
-"""Runs `argosy` commands as forks (tests/forks.py), to avoid paying the startup time for each.
+"""Runs `argosy` commands as forks (tests/runner/forks.py), to avoid paying the startup time for each.
 
 The manual's examples, the tests of unprivileged users and `make soak` start the real program instead.
 """
@@ -19,8 +19,8 @@ from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, CommandFailed, commands
-from tests.forks import Surroundings, run_forked
-from tests.soak import SOAKING
+from tests.runner.forks import Surroundings, run_forked
+from tests.support.soak import SOAKING
 
 ARGOSY = [sys.executable, "-m", "argosy.cli"]
 

@@ -24,8 +24,8 @@ from tests.e2e import clients, commands, namespaces
 from tests.e2e.balanced import BalancedCluster
 from tests.e2e.balancer import Balancer
 from tests.e2e.registry import HOST, PASSWORD, PRECONFIGURED_PORT, PRIVATE_PORT, PUBLIC_PORT, USER
-from tests.ports import free_ports
 from tests.root import ROOT
+from tests.support.ports import free_ports
 
 EXAMPLES = ROOT / "deploy" / "examples"
 PROVIDERS = ROOT / "tests" / "e2e" / "providers"
@@ -329,7 +329,7 @@ def load(cluster: Cluster) -> Iterator[object]:
         cluster.eventually(
             lambda: service_rules.fetch_synced_revision(Layout(cluster.name).netns_path(node)) >= revision
         )
-        script = str(ROOT / "tests" / "load.py")
+        script = str(ROOT / "tests/support/load.py")
         running.append(LoadGenerator(command_in_node(cluster, node, sys.executable, script, url, str(rate), *flags)))
         return running[-1]
 

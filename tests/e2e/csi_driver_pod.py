@@ -1,14 +1,14 @@
-"""Runs the CSI driver of `tests/csi_driver.py` in a pod, and removes what it leaves on its node."""
+"""Runs the CSI driver of `tests/support/csi_driver.py` in a pod, and removes what it leaves on its node."""
 
 from __future__ import annotations
 
 import os
 import sys
 
-from argosy.base.well_known import IMPORT_ROOT
+from argosy._base.well_known import IMPORT_ROOT
 from argosy.testing import Cluster
-from tests import csi_driver
 from tests.e2e.python_pod import python_mounts
+from tests.support import csi_driver
 
 KUBELET = "/var/lib/kubelet"
 

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealRng
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealRng
 from tests.e2e import commands
 from tests.e2e.commands import ARGOSY, CommandResult
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
 from argosy.testing import Cluster
 
 

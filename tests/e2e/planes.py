@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 
+from argosy._base.host import RealClock
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
-from argosy.host import RealClock
 from argosy.testing import Cluster
 from tests.e2e import clients
 from tests.e2e.machines import Machine, deployment

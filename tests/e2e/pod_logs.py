@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.client import Client
+from argosy._sdk.client import Client
 from argosy.testing import Cluster
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.testing import Cluster
-from argosy.wire import pki
 
 
 def deploy_program(

@@ -10,11 +10,11 @@ import subprocess
 import threading
 from pathlib import Path
 
-from argosy.base.descriptors import wait_readable
-from argosy.host import real_host
+from argosy._base.descriptors import wait_readable
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.testing import run
-from argosy.wire import pki
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 
 class Relay:

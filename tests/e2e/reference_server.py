@@ -13,17 +13,17 @@ import json
 import ssl
 import sys
 
-from argosy.client import Client
-from argosy.control_plane.aggregated.access import Access
-from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersion
-from argosy.control_plane.aggregated.identity import Trust
-from argosy.control_plane.aggregated.server import AggregatedServer
-from argosy.host import RealClock, RealRng
-from argosy.kinds.columns import text_column
-from argosy.kinds.kind import NAME_COLUMN
-from argosy.objects import errors
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Tls
+from argosy._base.host import RealClock, RealRng
+from argosy._kube.kinds.columns import text_column
+from argosy._kube.kinds.kind import NAME_COLUMN
+from argosy._kube.objects import errors
+from argosy._sdk.aggregated.access import Access
+from argosy._sdk.aggregated.calls import ApiResource, Call, GroupVersion
+from argosy._sdk.aggregated.identity import Trust
+from argosy._sdk.aggregated.server import AggregatedServer
+from argosy._sdk.client import Client
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Tls
 
 GROUP, VERSION = "flavours.example.org", "v1"
 OVERSIZED_RESPONSE_BYTES = 64 << 20

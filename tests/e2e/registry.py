@@ -14,7 +14,7 @@ from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.images import oci
 from argosy.deploy.linux import netns
 from argosy.testing import Cluster
-from tests.image_archives import read_tar_files
+from tests.support.image_archives import read_tar_files
 
 PUBLIC_PORT, PRIVATE_PORT, PRECONFIGURED_PORT = 5000, 5001, 5002
 """Registry ports. Nodes are configured with the password of the last one."""

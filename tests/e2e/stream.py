@@ -8,8 +8,8 @@ import threading
 import time
 from dataclasses import dataclass
 
-from argosy.client import Client
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.testing import Cluster
 
 NAMESPACE = "default"

@@ -27,7 +27,7 @@ from tests.e2e import earlier_features, planes
 from tests.e2e.machines import Machine, create_machines
 from tests.released import history
 from tests.root import ROOT
-from tests.termination import run_interruptibly
+from tests.runner.termination import run_interruptibly
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(1200)]
 

@@ -14,7 +14,7 @@ import traceback
 from pathlib import Path
 
 from tests.history.play import run_seed
-from tests.termination import interrupt_on_termination
+from tests.runner.termination import interrupt_on_termination
 
 
 @interrupt_on_termination()

@@ -10,8 +10,8 @@ import contextlib
 from collections.abc import Awaitable, Callable, Mapping
 from random import Random
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import RpcError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import RpcError
 from tests.history.group import INITIAL_MEMBERS, LOST_DISK_EXIT_CODE, NAMES, PEER_PORT, Group, Member
 
 RETRY_DELAY_S = 0.2

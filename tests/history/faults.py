@@ -12,16 +12,16 @@ import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from random import Random
 
-from argosy.daemon import fault_controls
-from argosy.daemon.fault_controls import FaultSettings
+from argosy._base.host import RealDisk
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._servers.daemon import fault_controls
+from argosy._servers.daemon.fault_controls import FaultSettings
+from argosy._wire.http import HttpError, Request, StreamHttpClient
+from argosy._wire.rpc import RpcError
 from argosy.etcd.storage import slots
 from argosy.etcd.storage.marks import MarksFileContent
-from argosy.host import RealDisk
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http import HttpError, Request, StreamHttpClient
-from argosy.wire.rpc import RpcError
-from tests import processes
 from tests.history.group import CLIENT_PORT, LOST_DISK_EXIT_CODE, Group, Member
+from tests.support import processes
 
 MAX_FAULT_DURATION_S = 2.0
 """How long a fault lasts at most, once its effect has been observed."""

@@ -20,12 +20,12 @@ from typing import TypeVar
 
 from google.protobuf.message import Message
 
-from argosy.daemon import fault_controls
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.pki import CertificateAuthority
-from argosy.wire.rpc import Channel, RpcError, Tls, wait_ready
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._servers.daemon import fault_controls
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.pki import CertificateAuthority
+from argosy._wire.rpc import Channel, RpcError, Tls, wait_ready
 from tests.history.lan import GATEWAY, Lan, address
 from tests.root import ROOT
 

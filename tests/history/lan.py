@@ -6,8 +6,8 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from argosy._base.host import RealRng
 from argosy.deploy.linux import netns
-from argosy.host import RealRng
 
 GATEWAY: Final = "10.66.0.254"
 """The address of the bridge, which clients use to reach the hosts."""

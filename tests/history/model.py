@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from argosy.deploy.chaos.verdict import history
+from argosy._faults.chaos_test import history
 
 
 class Operation(history.Operation):

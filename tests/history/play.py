@@ -9,7 +9,7 @@ from random import Random
 
 import msgspec
 
-from argosy.pb import etcd_pb2 as pb
+from argosy._base.pb import etcd_pb2 as pb
 from tests.history.changes import MembershipChanger
 from tests.history.checker import find_violations
 from tests.history.faults import FaultInjector

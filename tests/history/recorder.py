@@ -11,8 +11,8 @@ import itertools
 import random
 from collections.abc import AsyncIterator, Sequence
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, RpcError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Channel, RpcError
 from tests.history.model import Event, History, Operation
 
 KEYS = tuple(f"/history/{letter}" for letter in "abcde")

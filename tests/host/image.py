@@ -19,7 +19,7 @@ import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
-from argosy.base.well_known import cache_dir
+from argosy._base.well_known import cache_dir
 from tests.root import ROOT
 
 CACHE = Path(cache_dir(), "test-host")

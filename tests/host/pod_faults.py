@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import functools
 
-from tests.fault_matrix import DISTURBANCES, Matrix
 from tests.host.clusters import SLOW_S, Cluster, pod
+from tests.support.fault_matrix import DISTURBANCES, Matrix
 
 MIB = 1 << 20
 

@@ -9,7 +9,7 @@ from tests.host.vm import Vm
 
 
 @pytest.mark.parametrize(
-    "path", ["tests/unit/node_agent/faults/network/test_effect.py", "tests/unit/deploy/chaos/test_links.py"]
+    "path", ["tests/unit/node_agent/faults/network/test_effect.py", "tests/unit/deploy/faults/test_links.py"]
 )
 def test_faults_mean_the_same_with_netem(guest: Vm, path: str) -> None:
     # With netem, node faults have no relay.

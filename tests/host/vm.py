@@ -21,8 +21,8 @@ from pathlib import Path
 from argosy.deploy.linux import children
 from argosy.deploy.linux.polling import wait_until
 from tests.host import image
-from tests.ports import free_ports
 from tests.root import ROOT
+from tests.support.ports import free_ports
 
 DIRECTORY = image.CACHE / "vm"
 RESULTS = ROOT / "argosy-results" / "host"

@@ -10,20 +10,20 @@ These commands sample the code that guards data, and the code that users' progra
 
     mutate=".venv/bin/python -m tests.mutation --seed SEED"
     U=tests/unit S=control_plane/apiserver/state/storage N=control_plane/autoscaler/nodes L=deploy/lifecycle
-    $mutate $S/{at_most_once,write_tags,revisions}.py argosy/api_types/quantities.py --count 26 \
+    $mutate $S/{at_most_once,write_tags,revisions}.py argosy/_kube/api_types/quantities.py --count 26 \
       --tests $U/$S $U/argosy/api_types/test_quantities.py tests/sim/test_lost_replies.py
     $mutate etcd/consensus/{pre_vote,data_check}.py etcd/snapshot_file/restore.py --count 34 \
       --tests $U/etcd/consensus/test_{scripts,pre_vote,data_check}.py $U/etcd/snapshot_file
     $mutate $N/{guard,ownership}.py --count 20 --tests $U/$N
-    $mutate $L/{cleanup,backup/restore}.py deploy/spec/{ownership,log_directory}.py argosy/files/mounts.py \
+    $mutate $L/{cleanup,backup/restore}.py deploy/spec/{ownership,log_directory}.py argosy/_base/files/mounts.py \
       --count 30 --tests $U/$L/test_{cleanup,backup,backup_restore,launch}.py $U/$L/crash_safety \
       $U/deploy/linux/test_children.py
 
     U=tests/unit/argosy
-    $mutate argosy/explore/core --tests $U/explore --count 23
-    $mutate argosy/operators argosy/custom_resources --count 42 \
+    $mutate argosy/_faults/explore/core --tests $U/explore --count 23
+    $mutate argosy/_sdk/operators argosy/_sdk/custom_resources --count 42 \
       --tests $U/operators $U/custom_resources $U/sdk/test_requests.py
-    $mutate argosy/sdk argosy/{client,controller,discovery,election,events,informer,sync_client,work_queue}.py \
+    $mutate argosy/_sdk argosy/{client,controller,discovery,election,events,informer,sync_client,work_queue}.py \
       --tests $U/test_{client,controller,election,events,informer,sync_client,work_queue}.py \
       $U/sdk $U/operators/test_endpoints.py --count 55
 """
@@ -49,7 +49,7 @@ import pytest
 
 from tests.mutation.mutants import Mutant, draw_sample
 from tests.mutation.sandbox import enter_sandbox
-from tests.termination import interrupt_on_termination
+from tests.runner.termination import interrupt_on_termination
 
 SPARE_S = 30.0
 """A mutant hangs if its tests take this much longer than all tests did in the first run."""

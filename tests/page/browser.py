@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
 
-from tests.programs import require_program
+from tests.support.programs import require_program
 
 WIDTHS = (400, 2000)
 TIMEOUT_MS = 30_000

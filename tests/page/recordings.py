@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.kinds import KINDS
-from argosy.objects.merge_patch import apply_merge_patch
+from argosy._kube.kinds import KINDS
+from argosy._kube.objects.merge_patch import apply_merge_patch
 
 START_TIME_S = 1_800_000_000.0
 CONTROLLERS = "system:kube-controller-manager"

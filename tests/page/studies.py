@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from argosy.simulation.result import (
+from argosy._faults.simulation.result import (
     Check,
     Marker,
     NodeGroupResult,

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
+from argosy._diagnosis.recording import file
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
-from argosy.recording import file
 from argosy.testing import Cluster
 from tests.page.browser import argosy_ui, launch_chromium, open_page
 

@@ -10,8 +10,8 @@ import pytest
 import yaml
 from playwright.sync_api import Browser, Page, expect
 
-from argosy.recording import file
-from argosy.ui import page as pages
+from argosy._diagnosis.recording import file
+from argosy._diagnosis.ui import page as pages
 from tests.page.browser import (
     WIDTHS,
     argosy_ui,

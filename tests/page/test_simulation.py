@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from argosy.simulation.report.page import render_html
-from argosy.simulation.result import Study
+from argosy._faults.simulation.report.page import render_html
+from argosy._faults.simulation.result import Study
 from tests.page.browser import launch_chromium, open_page
 from tests.page.studies import comparison, hostile_study, run_of, spiking_workload, study_of
 

@@ -14,7 +14,7 @@ import aiohttp
 import yaml
 from multidict import CIMultiDictProxy
 
-from argosy.objects import conditions
+from argosy._kube.objects import conditions
 from tests.peers.answers import Response, compare
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"

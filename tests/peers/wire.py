@@ -17,8 +17,8 @@ from typing import Any
 
 from aiohttp import web
 
-from argosy.host import real_host
-from argosy.wire import pki
+from argosy._base.host import real_host
+from argosy._wire import pki
 from tests.peers.answers import differences, normalize
 from tests.peers.comparison import PATCHES, TABLE, Comparison, Server, load_client_certificate
 

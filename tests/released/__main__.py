@@ -1,7 +1,7 @@
 """Writes the snapshot for the version in pyproject.toml. Run `python -m tests.released` once for each release."""
 
-from argosy.deploy.tools.python_api import INTERNAL_MEMBERS
 from tests.released import command_line, environment, json_output, manual, pytest_plugin, python_names, snapshot
+from tests.tools.python_api import INTERNAL_MEMBERS
 
 interface = {
     **python_names.describe(INTERNAL_MEMBERS),

@@ -17,8 +17,8 @@ from tests.released.snapshot import Interface
 
 PRODUCERS = {
     "addons list": "cli.components.addons:list_addons",
-    "chaos probe": "deploy.chaos.pods.probe:ProbeReport",
-    "chaos test": "deploy.chaos.verdict.summary:build_json",
+    "chaos probe": "deploy.faults.pods.probe:ProbeReport",
+    "chaos test": "_faults.chaos_test.summary:build_json",
     "chaos random": "cli.faults.chaos:inject_random_faults",
     "chaos random .steps": "cli.faults.chaos:_step",
     "chaos status": "cli.faults.chaos:status",

@@ -7,10 +7,10 @@ from collections.abc import Callable
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.member import Member
 from argosy.etcd.state.machine import CommandKind
-from argosy.pb import etcd_pb2 as pb
 
 
 def forbid_corrupt_alarm(member: Member, violation: Callable[[str], None]) -> None:

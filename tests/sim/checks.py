@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 import orjson
 
-from argosy.client import Client
+from argosy._kube.objects import conditions, meta, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.etcd.state.key_version import KeyVersion
-from argosy.objects import conditions, meta, quantity
-from argosy.objects.types import JsonObject
 from tests.sim.clients import writers
 from tests.sim.clients.writers import WriteHistory
 from tests.sim.world import NODES, World

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
+from argosy._wire.memory import KEEPALIVE_S
 from argosy.etcd.member import Member
-from argosy.wire.memory import KEEPALIVE_S
 
 SETTLE_S = KEEPALIVE_S + 2.0
 """How long an earlier fault can keep a healed link from working."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
 from tests.sim.world import World
 
 

@@ -12,6 +12,12 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import disk
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import PODS
 from argosy.control_plane.apiserver.pipeline.allocate import services
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
@@ -28,12 +34,6 @@ from argosy.etcd.consensus.reads import LinearizableReads
 from argosy.etcd.consensus.syncobj import RaftEngine
 from argosy.etcd.state import watch_hub
 from argosy.etcd.storage.wal import Wal
-from argosy.host import SeededRng
-from argosy.lookup.resource_names import PODS
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.simulation.core import disk
 from tests.sim import alarms, faults
 from tests.sim.faults import Fault
 from tests.sim.pool import Job

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from functools import cache
 
-from argosy.simulation.core import virtual
-from argosy.simulation.core.disk import SimDisk
+from argosy._faults.simulation.core import virtual
+from argosy._faults.simulation.core.disk import SimDisk
 from tests.sim.patience import wait_until
 from tests.sim.trace import Trace
 from tests.sim.world import STORES, World

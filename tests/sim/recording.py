@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Mapping
 
-from argosy.simulation.core.recording import SimulationRecording
+from argosy._faults.simulation.core.recording import SimulationRecording
 
 
 class Recording(SimulationRecording):

@@ -10,12 +10,12 @@ from collections.abc import Mapping
 
 import orjson
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_ADDRESS_KEY_PREFIX
 from argosy.control_plane.apiserver.pipeline.allocate.ranges import NODE_PORT_KEY_PREFIX
 from argosy.control_plane.apiserver.pipeline.allocate.services import allocation_keys
 from argosy.control_plane.apiserver.state.storage.keys import PROGRESS_KEY
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 from tests.sim.world import World
 
 ROOT = "/registry/"

@@ -16,14 +16,14 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
-from argosy.client import Client
-from argosy.host import Rng, SeededRng
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.simulation.core import virtual
-from argosy.simulation.core.disk import SimDisk
-from argosy.tasks import background
+from argosy._base.host import Rng, SeededRng
+from argosy._base.tasks import background
+from argosy._faults.simulation.core import virtual
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from tests.sim import checks, faults, preparation, remains
 from tests.sim.clients.readers import MemberClient, ReadHistory
 from tests.sim.clients.watchers import ApiWatcher, EtcdWatcher

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from argosy.recording import file
-from argosy.recording.history import History
+from argosy._diagnosis.recording import file
+from argosy._diagnosis.recording.history import History
 from tests.sim import faults
 from tests.sim.recording import Recording
 from tests.sim.scenario import run_seed

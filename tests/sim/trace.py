@@ -56,7 +56,7 @@ class Trace:
             self.recording.add_trace_line(what, pairs)
 
     def message(self, source: str, target: str, method: str, data: bytes) -> None:
-        """Record a sent message. This implements `argosy.wire.memory.MessageObserver`."""
+        """Record a sent message. This implements `argosy._wire.memory.MessageObserver`."""
         self.messages += 1
         now = self._loop.time()
         self._pending.append((now, source, target, method, zlib.crc32(data)))

@@ -16,7 +16,12 @@ from typing import Any
 
 import msgspec
 
-from argosy.client import Client
+from argosy._base.host import Host, SeededRng
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._faults.simulation.core.failures import reporting_failures
+from argosy._faults.simulation.core.virtual import VirtualClock
+from argosy._sdk.client import Client
+from argosy._wire.memory import MemoryNetwork
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.request import User
@@ -32,13 +37,8 @@ from argosy.etcd.consensus import sim_peers
 from argosy.etcd.member import Member
 from argosy.etcd.state import write_requests
 from argosy.etcd.storage.wal import WalFailed
-from argosy.host import Host, SeededRng
 from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
 from argosy.node_agent.runtime.fake import FakeRuntime
-from argosy.simulation.core.disk import SimDisk
-from argosy.simulation.core.failures import reporting_failures
-from argosy.simulation.core.virtual import VirtualClock
-from argosy.wire.memory import MemoryNetwork
 from tests.sim import receipts
 from tests.sim.alarms import forbid_corrupt_alarm
 from tests.sim.leadership import LeadershipChecker

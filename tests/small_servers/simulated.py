@@ -15,21 +15,21 @@ from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
-from argosy.deploy.chaos.schedule import Step
-from argosy.deploy.chaos.verdict import run
-from argosy.deploy.chaos.verdict.changes.change import Change
-from argosy.deploy.chaos.verdict.changes.guard import Writes
-from argosy.deploy.chaos.verdict.changes.runner import Outcome
-from argosy.deploy.chaos.verdict.injection.faults import SKEWS_S, ActiveFault
-from argosy.deploy.chaos.verdict.injection.victims import Victims
-from argosy.deploy.chaos.verdict.options import SCHEDULE, ChaosTestOptions
-from argosy.deploy.chaos.verdict.result import ChaosTestResult
-from argosy.deploy.chaos.verdict.testbed import Testbed
-from argosy.deploy.chaos.verdict.traffic.address_guard import AddressGuard
-from argosy.deploy.chaos.verdict.workloads import base as workloads
-from argosy.host import RealClock
-from argosy.simulation.core.virtual import EPOCH_S, VirtualLoop
-from argosy.tasks.background import cancel_and_wait
+from argosy._base.host import RealClock
+from argosy._base.tasks.background import cancel_and_wait
+from argosy._faults.chaos_test import run
+from argosy._faults.chaos_test.changes.change import Change
+from argosy._faults.chaos_test.changes.guard import Writes
+from argosy._faults.chaos_test.changes.runner import Outcome
+from argosy._faults.chaos_test.injection.faults import SKEWS_S, ActiveFault
+from argosy._faults.chaos_test.injection.victims import Victims
+from argosy._faults.chaos_test.options import SCHEDULE, ChaosTestOptions
+from argosy._faults.chaos_test.result import ChaosTestResult
+from argosy._faults.chaos_test.testbed import Testbed
+from argosy._faults.chaos_test.traffic.address_guard import AddressGuard
+from argosy._faults.chaos_test.workloads import base as workloads
+from argosy._faults.simulation.core.virtual import EPOCH_S, VirtualLoop
+from argosy.deploy.faults.schedule import Step
 from tests.small_servers.base import BACKEND, PORT, Message, Server
 from tests.small_servers.expectations import choose_options, list_targets
 from tests.small_servers.workload import check

@@ -25,6 +25,7 @@ import msgspec
 
 from argosy.testing import Cluster
 from tests.e2e import clients
+from tests.runner.termination import interrupt_on_termination
 from tests.spike.agreement import SEEDS, Measurements, compare
 from tests.spike.calibration import Calibration, calibrate_shop, calibrate_workers
 from tests.spike.chain import SpikeRun, start_cluster
@@ -32,7 +33,6 @@ from tests.spike.picture import svg, text
 from tests.spike.simulated import simulate
 from tests.spike.strategies import QueueScaling, ScalingStrategy, Skipped, all_strategies
 from tests.spike.timeline import comparison
-from tests.termination import interrupt_on_termination
 
 
 @contextlib.contextmanager

@@ -15,7 +15,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 from argosy.testing import Cluster
 from tests.e2e import clients
 from tests.root import ROOT
@@ -88,7 +88,7 @@ class Incident:
         url = f"http://{cluster_ip(self._cluster, self._name)}{path}"
         # A cheap request must fail before the kernel sends its SYN again, because the model has no retries.
         flags = ["--every-second", f"--timeout-s={0.9 if path == '/' else 5}"]
-        command = ["nsenter", network, sys.executable, str(ROOT / "tests/load.py"), url, str(rate), *flags]
+        command = ["nsenter", network, sys.executable, str(ROOT / "tests/support/load.py"), url, str(rate), *flags]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
             process.stdout.readline()
             during()

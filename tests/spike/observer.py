@@ -8,11 +8,11 @@ import functools
 import threading
 from collections.abc import Callable
 
-from argosy.client import Client
-from argosy.host import RealClock
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.results import EventType
+from argosy._base.host import RealClock
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.results import EventType
 from tests.spike.timeline import State, Timeline
 
 SCALE_UP_MESSAGE = "size set to"

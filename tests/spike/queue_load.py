@@ -1,8 +1,8 @@
 """Fills a Redis queue until stdin closes, then waits for it to drain: `python -m tests.spike.queue_load HOST RATE`.
 
 It pushes RATE items per second to the list `jobs`, and workers push `ITEM:NAME` to the list `done`. The output is
-that of `tests/load.py --every-second`, plus the queue length as `queued`. Latency is the time from pushing an item
-until it is done. Items that are not done within `--patience-s` of the last one count as failed.
+that of `tests/support/load.py --every-second`, plus the queue length as `queued`. Latency is the time from pushing an
+item until it is done. Items that are not done within `--patience-s` of the last one count as failed.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import sys
 
 from redis.asyncio import Redis
 
-from tests.load import RequestStats, raise_cpu_priority
+from tests.support.load import RequestStats, raise_cpu_priority
 
 PORT = 6379
 AT_ONCE = 1000

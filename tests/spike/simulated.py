@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from argosy import yaml_io
+from argosy._base import yaml_io
+from argosy._faults.simulation.model.run import run_scenario
+from argosy._faults.simulation.result import Result, Series
+from argosy._faults.simulation.scenario import DEFAULT_START_UNIX_S, Load, NodeGroup, Scenario, Workload
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.probes.probe_manager import MIN_INITIAL_DELAY_S
-from argosy.objects.types import JsonObject
-from argosy.simulation.model.run import run_scenario
-from argosy.simulation.result import Result, Series
-from argosy.simulation.scenario import DEFAULT_START_UNIX_S, Load, NodeGroup, Scenario, Workload
 from tests.spike.calibration import Calibration
 from tests.spike.chain import FLAGS, METRIC_RESOLUTION_S, NODE_CPUS, SCALE_DOWN_TIMEOUT_S
 from tests.spike.strategies import EXAMPLES, ITEMS_SHARE, schedule, window

@@ -13,11 +13,11 @@ import tempfile
 from dataclasses import fields, replace
 from pathlib import Path
 
+from argosy._faults.explore.run.sandbox import RunLayout
 from argosy.cli.cluster_config import new_cluster
 from argosy.cli.cluster_config.up_options import UpOptions
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.spec import cluster
-from argosy.explore.run.sandbox import RunLayout
 
 
 def main(name: str, *settings: str) -> None:

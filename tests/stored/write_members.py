@@ -12,9 +12,9 @@ import sys
 import tarfile
 from pathlib import Path
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.simulation.core.disk import SimDisk
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._faults.simulation.core.disk import SimDisk
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 FOUNDERS = ("m1",)

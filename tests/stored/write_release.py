@@ -22,7 +22,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from argosy.base.well_known import STATE_ROOT, TEMPLATES_DIR
+from argosy._base.well_known import STATE_ROOT, TEMPLATES_DIR
 from argosy.deploy.images import builtin, node_sync, oci
 from argosy.deploy.images.ctr import Ctr
 from argosy.deploy.images.store import users

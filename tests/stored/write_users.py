@@ -12,12 +12,12 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from argosy._base.host import SeededRng, real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import wait_ready
 from argosy.etcd.config import Config
 from argosy.etcd.member import Member
-from argosy.host import SeededRng, real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import wait_ready
 
 ADDRESS = "one:2379"
 

@@ -14,13 +14,13 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-from argosy import versions
-from argosy.objects.types import JsonObject
-from argosy.recording import secret_values
-from argosy.sdk.listing.cache import Cache
-from tests.mutation_detector import MutationDetector
-from tests.programs import require_root
-from tests.soak import SOAKING
+from argosy._diagnosis.recording import secret_values
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.listing.cache import Cache
+from tests.support.mutation_detector import MutationDetector
+from tests.support.programs import require_root
+from tests.support.soak import SOAKING
 from tests.unit.shared_objects import SHARED_OBJECTS
 
 settings.register_profile("soak", deadline=None, suppress_health_check=[HealthCheck.too_slow], max_examples=3000)

@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
-from argosy.objects import meta
-from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
-from argosy.sdk.results import Event, EventType, ObjectList
-from argosy.sdk.traffic import WriteTracker
+from argosy._kube.objects import meta
+from argosy._sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
+from argosy._sdk.results import Event, EventType, ObjectList
+from argosy._sdk.traffic import WriteTracker
 
 
 class FakeSource:
@@ -60,7 +60,7 @@ class FakeSource:
 
 
 class FakeApi(BuiltinResources):
-    """A stand-in for argosy.client.Client."""
+    """A stand-in for argosy._sdk.client.Client."""
 
     pods = BuiltinResourceAttribute()
 

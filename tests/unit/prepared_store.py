@@ -5,16 +5,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from argosy.client import Client
+from argosy._base.host import Host, SeededRng
+from argosy._kube.objects import meta
+from argosy._sdk.client import Client
+from argosy._wire.memory import MemoryNetwork
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import Host, SeededRng
-from argosy.objects import meta
-from argosy.wire.memory import MemoryNetwork
 from tests.unit.shared_objects import SHARED_OBJECTS
 
 STORE, API = "store:2379", "api:6444"

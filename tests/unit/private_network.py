@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
+from argosy._base.host import RealRng
 from argosy.deploy.linux import netns
-from argosy.host import RealRng
-from tests.programs import require_root
+from tests.support.programs import require_root
 
 ADDRESS, ADDRESS_IPV6 = "10.9.0.2", "fd00:9::2"
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import orjson
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 
 class SharedObjects:

@@ -26,19 +26,19 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from argosy._base.host import real_host
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.streaming import http1, remotecommand
+from argosy._wire.streaming.pipe import StreamPipe
+from argosy._wire.streaming.remotecommand import ExecOptions
+from argosy._wire.streaming.session import SpdySession, Stream, StreamClosed
 from argosy.control_plane.apiserver.edges.streaming import routes
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
-from argosy.host import real_host
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.runtime.interface import Container, ContainerState, ContainerStatus, RuntimeFailure, Sandbox
-from argosy.objects.errors import ApiError
-from argosy.streaming import http1, remotecommand
-from argosy.streaming.pipe import StreamPipe
-from argosy.streaming.remotecommand import ExecOptions
-from argosy.streaming.session import SpdySession, Stream, StreamClosed
-from tests.soak import SOAKING
+from tests.support.soak import SOAKING
 
 
 class Pki:

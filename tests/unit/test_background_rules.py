@@ -14,32 +14,32 @@ TASKS = {"create_task", "ensure_future", "Task", "run_in_executor", "run_corouti
 THREADS = {"Thread", "Timer"}
 STARTS = re.compile(rf"({'|'.join(TASKS | THREADS)})\(")
 REVIEWED = {
-    "argosy/tasks/background.py:spawn": "the mechanism itself",
-    "argosy/api_only/control_plane.py:_start_task": "the caller waits for the task and raises its failure",
+    "argosy/_base/tasks/background.py:spawn": "the mechanism itself",
+    "deploy/api_only/control_plane.py:_start_task": "the caller waits for the task and raises its failure",
     "argosy/cli/ctrl_c.py:as_keyboard_interrupt": "the timer only sends a signal",
     "argosy/cli/recordings/dashboard.py:_live": "Python prints the thread's traceback on the user's terminal",
     "argosy/cli/recordings/dashboard.py:_open_browser": "Python prints the thread's traceback on the user's terminal",
-    "argosy/operators/threads.py:_run_tracked": "it returns the job's future to its caller",
-    "argosy/operators/threads.py:run_beside": "`wait_first` raises the task's failure",
-    "argosy/streaming/http1.py:send_request": "a failed upload closes the connection, which fails the response",
-    "argosy/sdk/loop_thread.py:__init__": "the thread runs an event loop, whose calls raise in the caller",
-    "argosy/sdk/process.py:_send": "waiting on a queue or an event cannot fail",
-    "argosy/simulation/study/worker.py:main": "the thread only waits for its parent to go",
+    "argosy/_sdk/operators/threads.py:_run_tracked": "it returns the job's future to its caller",
+    "argosy/_sdk/operators/threads.py:run_beside": "`wait_first` raises the task's failure",
+    "argosy/_wire/streaming/http1.py:send_request": "a failed upload closes the connection, which fails the response",
+    "argosy/_sdk/blocking/loop_thread.py:__init__": "the thread runs an event loop, whose calls raise in the caller",
+    "argosy/_sdk/process.py:_send": "waiting on a queue or an event cannot fail",
+    "argosy/_faults/simulation/study/worker.py:main": "the thread only waits for its parent to go",
     "argosy/testing/commands.py:__init__": "pytest reports a thread's exception",
     "argosy/testing/nodeless/guard.py:_wrap_process": "pytest reports a thread's exception",
     "argosy/testing/simulated/simulation.py:__init__": "`run` raises the task's failure",
     "argosy/testing/simulated/simulation.py:close": "`run_step` raises the task's failure",
     "argosy/testing/simulated/simulation.py:run": "it raises the task's failure",
-    "argosy/wire/http2/stream.py:_start_handler": "its done callback logs the failure",
+    "argosy/_wire/http2/stream.py:_start_handler": "its done callback logs the failure",
     "control_plane/apiserver/access/audit/writer.py:__init__": "the thread logs each failed write and continues",
     "control_plane/apiserver/edges/rest/http2.py:start": "its done callback logs the failure",
-    "deploy/chaos/pods/probe.py:__init__": "`wait` and `stop` raise the thread's failure",
-    "deploy/chaos/verdict/workloads/python_file.py:_start_thread": "the thread passes every failure to its caller",
+    "deploy/faults/pods/probe.py:__init__": "`wait` and `stop` raise the thread's failure",
+    "argosy/_faults/chaos_test/workloads/python_file.py:_start_thread": "the thread passes every failure to its caller",
     "deploy/container/entrypoint.py:_stop": "Python prints the thread's traceback in the container's log",
     "deploy/envtest/spare.py:adopt_launcher_context": "the thread only waits for its client to go",
     "deploy/linux/netns.py:run_in_namespace": "the caller joins the thread and raises its failure",
     "etcd/storage/writers.py:__init__": "the thread passes every failure to the event loop",
-    "argosy/tasks/bounded_io.py:_start_thread": "the thread passes every failure to the event loop",
+    "argosy/_base/tasks/bounded_io.py:_start_thread": "the thread passes every failure to the event loop",
 }
 """Functions that start a task or thread by themselves and do not await it, and how its failure is noticed."""
 OFTEN_EMPTY = {"TimeoutError", "EOFError", "Exception", "BaseException"}
@@ -132,7 +132,7 @@ def test_every_task_and_thread_is_supervised() -> None:
         if STARTS.search(text)
         for name in find_unsupervised(text)
     }
-    assert sorted(found - REVIEWED.keys()) == [], "await these, or use argosy.tasks.background or a TaskGroup"
+    assert sorted(found - REVIEWED.keys()) == [], "await these, or use argosy._base.tasks.background or a TaskGroup"
     assert sorted(REVIEWED.keys() - found) == [], "these start nothing any more: remove them from REVIEWED"
 
 
@@ -140,7 +140,7 @@ def test_no_error_is_shown_as_an_empty_string() -> None:
     catches = re.compile(rf"({'|'.join(OFTEN_EMPTY | EMPTY_WHEN_AWAITED)}).* as \w+:")
     texts = {path: text for path, text in sources().items() if catches.search(text)}
     found = [f"{path}:{line}" for path, text in texts.items() for line in possibly_empty_messages(text)]
-    assert found == [], "use argosy.base.errors.describe_error(error)"
+    assert found == [], "use argosy._base.errors.describe_error(error)"
 
 
 @pytest.mark.parametrize(

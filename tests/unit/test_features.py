@@ -1,10 +1,10 @@
-"""Every feature in the manual's list has an end-to-end test. `tests/selection.py` checks that CI runs it."""
+"""Every feature in the manual's list has an end-to-end test. `tests/runner/selection.py` checks that CI runs it."""
 
 import re
 
 from tests.e2e.cluster.test_docs import PAGES
-from tests.features import read_feature_tests
 from tests.root import ROOT
+from tests.support.features import read_feature_tests
 
 
 def test_every_feature_names_a_test() -> None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.base import well_known
+from argosy._base import well_known
 from tests.root import ROOT
 
 ADVICE = re.compile(
@@ -23,14 +23,14 @@ EXEMPT_FILES = {
     "argosy/cli/components/image_store.py": "all clusters share the store",
     "argosy/cli/machines/setup.py": "there is none",
     "deploy/spec/restore_marker.py": "its caller adds the name",
-    "argosy/sdk/config/search.py": "there is none",
-    "argosy/ui/actions.py": "adds the name to every command that it spells",
-    "argosy/why/snapshot.py": "names the context, as kubectl does",
+    "argosy/_sdk/config/search.py": "there is none",
+    "argosy/_diagnosis/ui/actions.py": "adds the name to every command that it spells",
+    "argosy/_diagnosis/why/snapshot.py": "names the context, as kubectl does",
     "deploy/machine/preflight.py": "there is none",
     "deploy/lifecycle/backup/archive.py": "says what makes backups",
-    "deploy/chaos/components.py": "says what makes such clusters",
-    "deploy/chaos/kinds/fill_disk.py": "is about a new cluster",
-    "deploy/chaos/kinds/power_cut.py": "is about a new cluster",
+    "deploy/faults/components.py": "says what makes such clusters",
+    "deploy/faults/kinds/fill_disk.py": "is about a new cluster",
+    "deploy/faults/kinds/power_cut.py": "is about a new cluster",
     "argosy/cli/clusters/container.py": "there is none",
     "argosy/testing/container/cluster.py": "names the commands that a test's cluster rejects",
     "deploy/container/entrypoint.py": "there is none",
@@ -83,7 +83,7 @@ def test_scanner_finds_hints_without_a_cluster_name() -> None:
 
 
 def test_every_command_hint_names_its_cluster() -> None:
-    """`argosy.base.well_known.cluster_name_flag` returns the flag to add."""
+    """`argosy._base.well_known.cluster_name_flag` returns the flag to add."""
     files = [file for folder in ("argosy", "deploy", "etcd") for file in (ROOT / folder).rglob("*.py")]
     found = {str(file.relative_to(ROOT)): hints_without_cluster(file.read_text(encoding="utf-8")) for file in files}
     assert not {file: advice for file, advice in found.items() if advice and file not in EXEMPT_FILES}

@@ -16,8 +16,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.deploy.tools.python_api import PUBLIC_MODULES
 from tests.root import ROOT
+from tests.tools.python_api import PUBLIC_MODULES
 
 NOT_IN_THE_REPOSITORY = {
     *("a/b/c.py", "a/b/test_c.py", "a/test_b.py", "deploy/coredns"),
@@ -158,7 +158,7 @@ def test_everything_that_the_manual_names_exists() -> None:
         "kubectl apply -f examples/missing.yaml",
         "python -m control_plane.apiserver.audit",
         "from argosy import Client, Missing",
-        "from argosy.sdk.resource import Resource",
+        "from argosy._sdk.resource import Resource",
     ],
 )
 def test_a_stale_name_is_found(text: str) -> None:

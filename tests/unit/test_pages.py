@@ -26,7 +26,7 @@ def texts(*patterns: str) -> list[tuple[Path, str]]:
 
 
 def is_module(name: str) -> bool:
-    """Return whether a dotted name is a module or something in one, such as `deploy.chaos.api.Chaos`."""
+    """Return whether a dotted name is a module or something in one, such as `_faults.api.Chaos`."""
     path = ROOT.joinpath(*name.split("."))
     return path.is_dir() or any(above.with_suffix(".py").is_file() for above in (path, *path.parents[:2]))
 

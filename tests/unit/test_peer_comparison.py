@@ -4,10 +4,10 @@ import re
 
 import pytest
 
-from tests.differences import FURTHER_PAGE, PAGE, read_documented
 from tests.peers.answers import Response
 from tests.peers.writes.differences import compare
 from tests.peers.writes.known import KNOWN, find_consequence, find_known
+from tests.support.differences import FURTHER_PAGE, PAGE, read_documented
 
 
 def invalid(*fields):

@@ -44,7 +44,7 @@ for name in {PUBLIC}:
     assert set(module.__all__) <= set(dir(module)), name
 print(*set(sys.modules) - before)
 """
-    own = {"argosy.base", "argosy.base.lazy_names"}
+    own = {"argosy._base", "argosy._base.lazy_names"}
     assert set(run_python(program, "-S").split()) - {"__future__"} == {*PUBLIC, *own}
 
 

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.linux.polling import wait_until
-from tests import speeds
-from tests.features import list_named_tests
 from tests.root import ROOT
-from tests.targets import QUEUE_SESSIONS, SOAK_GROUPS, UNIT_SESSIONS, find_soak_group
+from tests.runner import speeds
+from tests.runner.targets import QUEUE_SESSIONS, SOAK_GROUPS, UNIT_SESSIONS, find_soak_group
+from tests.support.features import list_named_tests
 
 
 def is_in_session(path: Path, arguments: Sequence[str]) -> bool:
@@ -34,7 +34,7 @@ def test_every_test_is_in_one_session_and_one_soak_group() -> None:
             continue  # These need a VM, and run in `make test-host`.
         sessions = (*UNIT_SESSIONS.values(), QUEUE_SESSIONS["e2e-1"])
         assert sum(is_in_session(path, arguments) for arguments in sessions) == 1, path
-        assert find_soak_group(str(path)), f"{path} is in no shard of `make soak`; add it in tests/targets.py"
+        assert find_soak_group(str(path)), f"{path} is in no shard of `make soak`; add it in tests/runner/targets.py"
     assert [path for group in SOAK_GROUPS for path in group.paths if not (ROOT / path).exists()] == []
 
 
@@ -195,7 +195,7 @@ def test_unawaited_coroutines_and_unhandled_task_errors_fail_their_tests(tmp_pat
     bodies = [
         "asyncio.sleep(0)",
         run("asyncio.ensure_future(fail())"),
-        run("from argosy.tasks.background import spawn; spawn(fail(), 'job')"),
+        run("from argosy._base.tasks.background import spawn; spawn(fail(), 'job')"),
         run("asyncio.get_running_loop().call_soon(lambda: 1 / 0)"),
         run("await asyncio.gather(fail(), return_exceptions=True)"),
         run("asyncio.get_running_loop().call_soon(asyncio.BaseTransport().close)"),  # It fails inside asyncio.

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from argosy._faults.simulation.result import Result
+from argosy._faults.simulation.study import runner
 from argosy.cli.app import build_app
-from argosy.simulation.result import Result
-from argosy.simulation.study import runner
 from argosy.testing import Cluster
 from tests.pages.blocks import Step, parse_steps
 from tests.pages.outputs import first_missing_line

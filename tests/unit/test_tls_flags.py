@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from argosy.daemon import flags
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._servers.daemon import flags
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.pki import CertificateAuthority
+from argosy._wire.rpc import RpcError, Tls, wait_ready
 from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.cluster import ConfigError
 from argosy.etcd.config import Config
 from argosy.etcd.member import Member
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.pki import CertificateAuthority
-from argosy.wire.rpc import RpcError, Tls, wait_ready
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 from tests.unit.deploy.spec.test_processes import CONFIGS
 
 CLIENTS = [

@@ -4,11 +4,11 @@ import contextlib
 
 from opentelemetry.proto.collector.trace.v1 import trace_service_pb2 as pb
 
-from argosy.config_file.tracing import MAX_RATE, TracingSettings
-from argosy.daemon.tracing import Tracer
-from argosy.host import real_host
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Methods
+from argosy._base.config_file.tracing import MAX_RATE, TracingSettings
+from argosy._base.host import real_host
+from argosy._servers.daemon.tracing import Tracer
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Methods
 
 
 def attributes(span) -> dict:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING
 
-from argosy.base.well_known import cluster_name_flag, recreate_cluster_hint
+from argosy._base.well_known import cluster_name_flag, recreate_cluster_hint
+from argosy._kube.versions import releases
 from argosy.cli.cluster_config import (
     cidrs,
     flag_values,
@@ -16,7 +17,6 @@ from argosy.cli.cluster_config import (
     version_flags,
 )
 from argosy.cli.cluster_config.ignored_settings import without_ignored
-from argosy.versions import releases
 
 if TYPE_CHECKING:
     from argosy.cli.cluster_config.up_options import UpOptions

@@ -8,13 +8,13 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
-from argosy.base.ip_families import ip_family
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.ip_families import ip_family
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects.names import check_ip
+from argosy._wire.loopback import is_loopback
 from argosy.deploy.join import bootstrap
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
-from argosy.objects.names import check_ip
-from argosy.wire.loopback import is_loopback
 
 _HOST: Final = re.compile(r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?", re.ASCII)
 

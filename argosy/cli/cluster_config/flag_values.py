@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.well_known import recreate_cluster_hint
+from argosy._base.well_known import recreate_cluster_hint
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
@@ -166,7 +166,7 @@ def parse_node_size(node_cpus: float, node_memory: str, nodes: int) -> tuple[flo
 
     The defaults are all of the host's CPUs and an equal share of its memory.
     """
-    from argosy.objects.quantity import parse_value
+    from argosy._kube.objects.quantity import parse_value
 
     whole_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     if node_cpus and not node_cpus >= MIN_NODE_CPUS:
@@ -184,7 +184,7 @@ def parse_node_size(node_cpus: float, node_memory: str, nodes: int) -> tuple[flo
 
 def parse_size(text: str, flag: str) -> int:
     """Parse a quantity such as 8Gi into bytes. Raises ValueError that names the flag."""
-    from argosy.objects.quantity import parse_value
+    from argosy._kube.objects.quantity import parse_value
 
     try:
         return parse_value(text)

@@ -34,9 +34,9 @@ def check_kubelet_settings(config: ClusterConfig, node: NodeConfig) -> None:
     flags = config.kubelet_flags(node)
     if not flags:
         return
-    from argosy.base.optional_dependencies import require_tracing_extra
-    from argosy.config_file.tracing import TracingSettings
-    from argosy.daemon.flags import parse_partial
+    from argosy._base.config_file.tracing import TracingSettings
+    from argosy._base.optional_dependencies import require_tracing_extra
+    from argosy._servers.daemon.flags import parse_partial
     from argosy.node_agent.config import Config
     from argosy.node_agent.resource_managers import policies
 

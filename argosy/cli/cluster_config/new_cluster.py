@@ -90,7 +90,7 @@ def _process_flags(options: UpOptions, file_settings: FileSettings) -> dict[str,
     On kind, projects apply Rancher's StorageClass `local-path`. A provisioner is immutable, so a cluster like kind's
     gives its own class of that name the same one.
     """
-    from argosy.objects.storage import RANCHER_PROVISIONER
+    from argosy._kube.objects.storage import RANCHER_PROVISIONER
 
     like_kind = [f"apiserver:--local-path-provisioner={RANCHER_PROVISIONER}"] if file_settings.like_kind else []
     policy = [f"proxy:{flag_values.NO_NETWORK_POLICY_FLAG}"] if options.disable_network_policy else []

@@ -58,8 +58,8 @@ def _validate_flag(process: str, flag: str) -> str:
     """Return the flag in its stored form. Raises ValueError if the process would reject it."""
     import importlib
 
-    from argosy.config_file.schema import suggest_name
-    from argosy.daemon import flags as entry_point_flags
+    from argosy._base.config_file.schema import suggest_name
+    from argosy._servers.daemon import flags as entry_point_flags
 
     config = importlib.import_module(CONFIG_MODULES[process]).Config
     normalized = entry_point_flags.normalize_bool_flag(config, flag)

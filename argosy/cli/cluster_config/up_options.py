@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.base.well_known import CLUSTER_NAME_ENV_VAR
+from argosy._base.well_known import CLUSTER_NAME_ENV_VAR
 from argosy.cli.cluster_config import flag_values, node_groups
 from argosy.cli.cluster_config.cidrs import IpFamilyOption
 from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption

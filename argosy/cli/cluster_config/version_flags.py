@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy import versions
-from argosy.base.well_known import cluster_name_flag, recreate_cluster_hint
+from argosy._base.well_known import cluster_name_flag, recreate_cluster_hint
+from argosy._kube import versions
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig

@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.base.optional_dependencies import require_linux
+from argosy._base.optional_dependencies import require_linux
 from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 from argosy.cli.progress import Progress
 

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.base.well_known import context_name
+from argosy._base.well_known import context_name
 from argosy.cli.table import print_table
 
 

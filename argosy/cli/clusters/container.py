@@ -8,7 +8,7 @@ from typing import Annotated, Final
 
 import typer
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.cli.options import parse_duration_flag
 
 START_TIMEOUT_S: Final = 3600.0
@@ -62,7 +62,7 @@ def kubeconfig(
 
     The output includes the administrator's private key.
     """
-    from argosy import yaml_io
+    from argosy._base import yaml_io
     from argosy.deploy.container import kubeconfig as for_host
     from argosy.deploy.container import readiness
     from argosy.deploy.linux.polling import wait_until
@@ -91,9 +91,9 @@ def print_secret_values() -> None:
     """Print the values that the cluster's Secrets have had. Only the pytest plugin uses this, to redact reports."""
     import msgspec
 
+    from argosy._diagnosis.recording import secret_values
     from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.deploy.spec.layout import Layout
-    from argosy.recording import secret_values
 
     load_secret_values(Layout(well_known.read_container_cluster()))
     print(msgspec.json.encode(list(secret_values.known)).decode())
@@ -103,9 +103,9 @@ def recording(path: Annotated[str, typer.Argument(help="File with the request.")
     """Replace the pytest plugin's request for a test's recording with that recording. Only the plugin uses this."""
     import json
 
+    from argosy._diagnosis.recording.file import write_recording
     from argosy.deploy.lifecycle.recording import read_recording
     from argosy.deploy.spec.layout import Layout
-    from argosy.recording.file import write_recording
 
     with open(path, "rb") as file:
         request = json.load(file)

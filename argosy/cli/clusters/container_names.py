@@ -11,7 +11,7 @@ import ipaddress
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.lifecycle import bring_up, node_commands
 from argosy.deploy.network import docker_names
 from argosy.deploy.spec.cluster import ClusterConfig, require_config

@@ -12,13 +12,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.ip_families import join_host_port
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.options import enter_cluster, format_error
-from argosy.deploy.chaos import inject, journal
-from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault
+from argosy.deploy.faults import inject, journal
+from argosy.deploy.faults.components import LocalCluster
+from argosy.deploy.faults.fault import Fault
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until

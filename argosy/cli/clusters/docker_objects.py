@@ -12,8 +12,9 @@ import sys
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import IPV6
+from argosy._base.errors import UserError
+from argosy._base.ip_families import IPV6
+from argosy._kube.objects.errors import ApiError
 from argosy.cli.clusters import container_names, docker_lifecycle, kind_program
 from argosy.cli.clusters.docker_queries import NETWORK_NAME, node_labels
 from argosy.cli.options import enter_cluster, format_error
@@ -30,7 +31,6 @@ from argosy.deploy.spec.layout import (
     translate_to_lan,
 )
 from argosy.deploy.spec.topology import node_address
-from argosy.objects.errors import ApiError
 
 
 def _addresses(config: cluster.ClusterConfig, node: cluster.NodeConfig) -> tuple[str, str]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption
 from argosy.cli.progress import Progress
 

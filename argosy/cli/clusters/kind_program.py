@@ -20,9 +20,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from argosy import versions, yaml_io
-from argosy.base import well_known
-from argosy.base.errors import UserError
+from argosy._base import well_known, yaml_io
+from argosy._base.errors import UserError
+from argosy._kube import versions
 from argosy.cli.clusters import docker_network, kind_commands
 from argosy.cli.clusters.docker_queries import NETWORK_NAME
 from argosy.cli.options import format_error, use_kubeconfig
@@ -93,8 +93,8 @@ def _load_config(given: Namespace, path: str) -> tuple[list[str], str | None]:
 
     Return the flags for `argosy up`, and the text for its standard input if it cannot read the file itself.
     """
-    from argosy.config_file.documents import STANDARD_INPUT, read_text
-    from argosy.config_file.schema import UnsupportedSettingsError
+    from argosy._base.config_file.documents import STANDARD_INPUT, read_text
+    from argosy._base.config_file.schema import UnsupportedSettingsError
     from argosy.deploy.config import file
 
     # A pipe can be read only once.

@@ -35,8 +35,9 @@ def restore(
     """
     import asyncio
 
-    from argosy.base.optional_dependencies import require_linux
-    from argosy.base.well_known import cluster_name_flag
+    from argosy._base.host import RealClock
+    from argosy._base.optional_dependencies import require_linux
+    from argosy._base.well_known import cluster_name_flag
     from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.cli.clusters.up import up
     from argosy.cli.startup.network_choice import join_docker_network
@@ -45,7 +46,6 @@ def restore(
     from argosy.deploy.spec import restore_marker
     from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
-    from argosy.host import RealClock
 
     require_linux("restoring a backup")
     layout = Layout(name)

@@ -34,7 +34,7 @@ def stop(
 
     Objects, volumes and images are kept. Pod faults are healed, and pods get up to 30 seconds to terminate.
     """
-    from argosy.base.well_known import cluster_name_flag
+    from argosy._base.well_known import cluster_name_flag
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.lifecycle.crash_safety import accidents, restart_check
     from argosy.deploy.rootless import namespaces
@@ -84,10 +84,10 @@ def _delete_pod_faults(name: str) -> None:
     Those of Chaos Mesh experiments stay, because they would be created again only after the pods have started.
     Errors are ignored, because a broken API server must not hold up `argosy stop`.
     """
-    from argosy.base.errors import UserError
-    from argosy.chaos_mesh.api import EXPERIMENT_LABEL
-    from argosy.deploy.chaos.fault_objects import FaultObjects
-    from argosy.objects import meta
+    from argosy._base.errors import UserError
+    from argosy._kube.chaos_mesh.api import EXPERIMENT_LABEL
+    from argosy._kube.objects import meta
+    from argosy.deploy.faults.fault_objects import FaultObjects
 
     objects = FaultObjects.of_cluster(name)
     with contextlib.suppress(UserError, OSError):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, WaitOption, is_json_output, program_name
 from argosy.cli.progress import Progress
 from argosy.cli.table import format_size, print_table
@@ -51,7 +51,7 @@ def save(
     """
     import asyncio
 
-    from argosy.base.optional_dependencies import require_linux
+    from argosy._base.optional_dependencies import require_linux
     from argosy.deploy.lifecycle.templates import directory, jobs, saving
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.cluster import require_config
@@ -190,7 +190,7 @@ def import_file(
     replace: ReplaceOption = False,
 ) -> None:
     """Make a template from an exported file. Import only files that you trust: their pods run on this machine."""
-    from argosy.base.optional_dependencies import require_linux
+    from argosy._base.optional_dependencies import require_linux
     from argosy.deploy.lifecycle.templates import directory, transfer
 
     require_linux("importing a template")

@@ -15,20 +15,20 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.cli.cluster_config.up_options import UpOptions
 from argosy.cli.help_layout import GroupedFlagsCommand
 from argosy.cli.options import DEFAULT_NAME, command_from_dataclass, program_name
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
+    from argosy._sdk.manifests.reading import Manifest
     from argosy.cli.startup.resume import StartPlan
     from argosy.deploy.config.file_settings import FileSettings
     from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.external_etcd import EtcdTlsFiles
     from argosy.deploy.spec.layout import Layout
-    from argosy.sdk.manifests.reading import Manifest
 
 DEFAULT_API_PORT = 6443
 STORAGE_CLASS_TIMEOUT_S = 30.0
@@ -90,7 +90,7 @@ def _prestart_supervisor(options: UpOptions) -> contextlib.AbstractContextManage
 
 
 def _up(options: UpOptions, prestarted: PrestartedSupervisor | None, *, is_quiet: bool = False) -> None:
-    from argosy.base.optional_dependencies import require_linux
+    from argosy._base.optional_dependencies import require_linux
     from argosy.cli.cluster_config import changes
     from argosy.cli.startup import manifests, other_cni, resume
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
@@ -209,7 +209,7 @@ def _apply_plan(
 
         store_members.resize(layout, plan.stores, progress.step)
     if plan.faults:
-        from argosy.deploy.chaos import configured_faults
+        from argosy.deploy.faults import configured_faults
 
         configured_faults.start_schedule(layout, plan.faults)
 
@@ -444,7 +444,7 @@ def _save_new(layout: Layout, config: ClusterConfig, options: UpOptions) -> Clus
 
 
 def _print_next_steps(layout: Layout, progress: Progress) -> None:
-    from argosy.base.well_known import context_name
+    from argosy._base.well_known import context_name
 
     context = context_name(layout.name)
     which = well_known.cluster_name_flag(layout.name)

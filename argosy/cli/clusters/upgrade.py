@@ -12,7 +12,7 @@ from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, parse_durat
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
     from argosy.deploy.lifecycle.node_drain.drain import Drain
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
@@ -124,12 +124,12 @@ async def _check_losses(layout: Layout, config: ClusterConfig, drain: Drain, *, 
 
 async def _upgrade_nodes(layout: Layout, progress: Progress, drain: Drain, *, force: bool) -> int:
     """Upgrade the nodes that need it, and return their number. Raises UpgradeError, which says what is left."""
-    from argosy.base.errors import UserError
+    from argosy._base.errors import UserError
+    from argosy._kube.objects.errors import ApiError
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.node_drain import node_losses
     from argosy.deploy.lifecycle.version_upgrade import nodes, plan
     from argosy.deploy.spec.cluster import require_config
-    from argosy.objects.errors import ApiError
 
     config = require_config(layout)
     async with bring_up.create_client(layout, config) as api:

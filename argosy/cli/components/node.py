@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.cluster_config import kubelet_file
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, enter_cluster
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
     from argosy.deploy.lifecycle.node_drain.drain import Drain
     from argosy.deploy.spec.layout import Layout
 
@@ -162,12 +162,12 @@ def remove(
 
 async def _find_losses(api: Client, layout: Layout, node: str) -> list[str]:
     """Return what removing a node would destroy. What cannot be checked counts as a loss."""
+    from argosy._kube.objects.errors import ApiError
     from argosy.cli.options import format_error
     from argosy.deploy.lifecycle.node_drain import drain, node_losses
     from argosy.deploy.linux import netns
     from argosy.deploy.nodes.evictions import describe_loss
     from argosy.deploy.spec.cluster import require_config
-    from argosy.objects.errors import ApiError
 
     config, found = require_config(layout), list[str]()
     try:

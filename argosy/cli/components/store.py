@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.components.store_contents import get, keys, members, watch
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, enter_cluster
 from argosy.cli.progress import Progress

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.options import DEFAULT_NAME, NameOption, parse_duration_flag
 from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
+    from argosy._base.pb import etcd_pb2 as pb
     from argosy.deploy.lifecycle.store.store_reader import EtcdReader
-    from argosy.pb import etcd_pb2 as pb
 
 PrefixArgument = Annotated[
     str, typer.Argument(help="Only include keys with this prefix, such as /registry/pods/.", metavar="[PREFIX]")

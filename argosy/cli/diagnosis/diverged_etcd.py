@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from argosy.why.explanation import Explanation, Finding, FindingReason
+from argosy._diagnosis.why.explanation import Explanation, Finding, FindingReason
 
 
 def explain_divergence(name: str) -> Explanation | None:
@@ -14,7 +14,7 @@ def explain_divergence(name: str) -> Explanation | None:
     """
     if not name or sys.platform != "linux":
         return None
-    from argosy.base.errors import UserError
+    from argosy._base.errors import UserError
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.store import divergence
     from argosy.deploy.rootless import namespaces

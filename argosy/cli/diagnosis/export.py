@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.ip_families import join_host_port
+from argosy._base.ip_families import join_host_port
 from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption, no_logs_message, version_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from argosy._kube.objects.types import JsonObject
     from argosy.deploy.spec.layout import Layout
-    from argosy.objects.types import JsonObject
 
 API_TIMEOUT_S = 15.0
 
@@ -39,11 +39,11 @@ def export_logs(
     The directory gets process and pod logs, tables of objects and details of this machine, without private keys or
     Secrets. This also works for a broken, stopped or deleted cluster.
     """
+    from argosy._diagnosis.recording.redaction import redact_json
+    from argosy._diagnosis.recording.text_redaction import redact_text
     from argosy.deploy.lifecycle import export
     from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.deploy.spec.layout import Layout
-    from argosy.recording.redaction import redact_json
-    from argosy.recording.text_redaction import redact_text
 
     layout = Layout(name)
     if not os.path.isdir(layout.log_dir) and not os.path.isdir(layout.state_dir):
@@ -94,10 +94,10 @@ def _logs(layout: Layout, folder: str) -> str:
 
 
 def _objects(layout: Layout, folder: str) -> str:
+    from argosy._base.host import RealClock
     from argosy.deploy.lifecycle import bring_up, export
     from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.known_secrets import load_secret_values
-    from argosy.host import RealClock
 
     config, found = require_config(layout), dict[str, "list[JsonObject]"]()
 
@@ -137,8 +137,8 @@ def export_kubeconfig(
     The output includes the administrator's private key. `argosy up` has already merged this context into your
     kubeconfig.
     """
-    from argosy import yaml_io
-    from argosy.base.well_known import context_name
+    from argosy._base import yaml_io
+    from argosy._base.well_known import context_name
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.network.network import build_topology
     from argosy.deploy.spec.admin_kubeconfig import api_url, build_admin_kubeconfig

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output
 from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from argosy._kube.objects.types import JsonObject
     from argosy.deploy.lifecycle.store.store_health import EtcdProblem
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
-    from argosy.objects.types import JsonObject
 
 
 DROPPABLE_COLUMNS = ("UP", "RESTARTS", "PID", "CPUS", "MEMORY", "ADDRESS", "CPU", "STATE")
@@ -37,8 +37,10 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     Each process is listed with its PID, memory and CPU usage. The command exits with 1 if the cluster cannot serve
     requests, for example because etcd has no quorum, the clock is wrong or the machine's address has changed.
     """
+    from argosy._base.host import real_host
+    from argosy._kube.objects.times import rfc3339
     from argosy.cli.faults.report import fault_to_json, print_faults
-    from argosy.deploy.chaos import journal
+    from argosy.deploy.faults import journal
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import accidents, run_files, unfinished
     from argosy.deploy.lifecycle.credentials import certificates
@@ -48,8 +50,6 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.deploy.rootless import limits, namespaces
     from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
-    from argosy.host import real_host
-    from argosy.objects.times import rfc3339
 
     as_json = is_json_output(output)
     layout = Layout(name)
@@ -107,7 +107,7 @@ def _check_cluster_works(
     layout: Layout, config: ClusterConfig, report: dict[str, Any], etcd_problems: Sequence[EtcdProblem]
 ) -> None:
     """Raise a UserError if the cluster is half changed or stopping, or cannot serve requests."""
-    from argosy.deploy.chaos import journal
+    from argosy.deploy.faults import journal
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.lifecycle.store import divergence
@@ -174,14 +174,14 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
     import asyncio
     from collections import Counter
 
-    from argosy.base.well_known import HOLLOW_LABEL
+    from argosy._base.well_known import HOLLOW_LABEL
 
     found: dict[str, JsonObject] = {}
 
     async def ask() -> None:
+        from argosy._kube.objects.errors import ApiError
         from argosy.deploy.lifecycle import bring_up
         from argosy.deploy.lifecycle.store import decryption
-        from argosy.objects.errors import ApiError
 
         api = bring_up.create_client(layout, config)
         try:
@@ -225,14 +225,14 @@ def _state(node: JsonObject | None) -> str:
 
 
 def _network_problems(node: JsonObject | None) -> list[dict[str, str]]:
-    from argosy.pod_network import condition
+    from argosy._servers.pod_network import condition
 
     return [{"cause": cause, "fix": fix} for cause, fix in condition.network_problems(node or {})]
 
 
 def _firewall_problem(config: ClusterConfig) -> str:
+    from argosy._servers.pod_network.kernel import KernelError
     from argosy.deploy.network import machine_firewall
-    from argosy.pod_network.kernel import KernelError
 
     try:
         return machine_firewall.describe_blocked_traffic(config)
@@ -254,7 +254,7 @@ def _print_network_problems(report: dict[str, Any]) -> None:
 
 def _joined_node_entry(node: JsonObject) -> dict[str, Any]:
     """Convert the Node object of a joined machine to an entry of the report."""
-    from argosy.objects.quantity import parse_milli, parse_value
+    from argosy._kube.objects.quantity import parse_milli, parse_value
 
     status = node.get("status") or {}
     capacity = status.get("capacity") or {}

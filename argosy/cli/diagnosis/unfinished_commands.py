@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import contextlib
 
-from argosy.why.explanation import Explanation, Finding, FindingReason
+from argosy._diagnosis.why.explanation import Explanation, Finding, FindingReason
 
 
 def explain_unfinished(name: str) -> Explanation | None:
     """Explain an interrupted command or a failed upgrade of this machine's cluster `name`, if there is one."""
-    from argosy.base.errors import UserError
+    from argosy._base.errors import UserError
     from argosy.deploy.lifecycle.crash_safety import accidents
     from argosy.deploy.spec import cluster
     from argosy.deploy.spec.layout import Layout

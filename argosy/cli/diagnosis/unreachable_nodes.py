@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import sys
 
-from argosy.why.explanation import Explanation, Finding, FindingReason
+from argosy._diagnosis.why.explanation import Explanation, Finding, FindingReason
 
 
 def explain_unreachable_nodes(name: str) -> list[Explanation]:
     """Return an explanation for each node of this machine's cluster `name` to which the host has no route."""
     if not name or sys.platform != "linux":
         return []
-    from argosy.base.errors import UserError
+    from argosy._base.errors import UserError
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.network import host_routes
     from argosy.deploy.spec import cluster

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 import typer
 
-from argosy.base import well_known
-from argosy.base.well_known import CLUSTER_NAME_ENV_VAR
+from argosy._base import well_known
+from argosy._base.well_known import CLUSTER_NAME_ENV_VAR
 from argosy.cli.options import (
     OutputOption,
     command_from_dataclass,
@@ -24,9 +24,9 @@ from argosy.cli.options import (
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from argosy.client import Client
-    from argosy.discovery import ApiResource
-    from argosy.why import Explanation
+    from argosy._diagnosis.why import Explanation
+    from argosy._sdk.client import Client
+    from argosy._sdk.discovery import ApiResource
 
 EXIT_UNHEALTHY: Final = 1
 EXIT_CHECK_FAILED: Final = 2
@@ -108,11 +108,11 @@ def why(flags: WhyOptions) -> None:
     The explanation includes the evidence and the command to run next. Without arguments, it covers everything
     unhealthy in the namespace. The exit code is 0 for healthy, 1 for unhealthy and 2 if the check could not be done.
     """
+    from argosy._diagnosis.recording import secret_values
+    from argosy._diagnosis.why.explanation import sanitize_line
+    from argosy._diagnosis.why.rules.phrases import format_unchecked
+    from argosy._kube.objects.errors import ApiError
     from argosy.deploy.spec.known_secrets import try_load_secret_values
-    from argosy.objects.errors import ApiError
-    from argosy.recording import secret_values
-    from argosy.why.explanation import sanitize_line
-    from argosy.why.rules.phrases import format_unchecked
 
     try:
         as_json = is_json_output(flags.output.lower())
@@ -157,8 +157,8 @@ def _explain_with_etcd(flags: WhyOptions) -> _Report:
     """Return the report of `_explain`, or one about etcd if the API fails because etcd's members differ."""
     import asyncio
 
+    from argosy._kube.objects.errors import ApiError
     from argosy.cli.diagnosis.diverged_etcd import explain_divergence
-    from argosy.objects.errors import ApiError
 
     try:
         report = asyncio.run(_explain(flags))
@@ -180,8 +180,8 @@ async def _explain(flags: WhyOptions) -> _Report:
     """
     import asyncio
 
-    from argosy.why import live
-    from argosy.why.snapshot import qualified_kind
+    from argosy._diagnosis.why import live
+    from argosy._diagnosis.why.snapshot import qualified_kind
 
     timeout_s, targets = parse_duration_flag(flags.timeout, "--timeout"), _parse_targets(flags.words or ())
     if timeout_s <= 0:
@@ -245,7 +245,7 @@ def _parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:
 
 def _select_context(flags: WhyOptions) -> _Context:
     """Return the context that kubectl would use, or that of `--name`."""
-    from argosy.sdk.config import kubeconfig
+    from argosy._sdk.config import kubeconfig
 
     paths = [flags.kubeconfig] if flags.kubeconfig else well_known.kubeconfig_paths(os.environ)
     merged = kubeconfig.load_files(paths, must_exist=bool(flags.kubeconfig))
@@ -262,7 +262,7 @@ def _select_context(flags: WhyOptions) -> _Context:
 
 def _connect(flags: WhyOptions) -> tuple[Client, ClusterAccess]:
     """Return a client for the selected context, and its `ClusterAccess` values."""
-    from argosy.client import Client
+    from argosy._sdk.client import Client
 
     context = _select_context(flags)
     if context.is_missing:
@@ -282,8 +282,8 @@ async def _discover_resources(client: Client, access: ClusterAccess, timeout_s: 
     """Discover the API resources. Raises ValueError if the server is down or rejects the user, otherwise ApiError."""
     import asyncio
 
-    from argosy import discovery
-    from argosy.objects.errors import ApiError
+    from argosy._kube.objects.errors import ApiError
+    from argosy._sdk import discovery
 
     try:
         async with asyncio.timeout(timeout_s):
@@ -308,7 +308,7 @@ def _find_resource(served: Sequence[ApiResource], type_: str) -> ApiResource:
 
     Raises ValueError if the cluster does not serve it.
     """
-    from argosy.why.rules.phrases import closest_name
+    from argosy._diagnosis.why.rules.phrases import closest_name
 
     short, _, rest = type_.partition(".")
     names: list[str] = []

@@ -13,7 +13,7 @@ from argosy.cli.faults.target import ContextOption, KubeconfigOption, NameOption
 from argosy.cli.options import parse_duration_flag
 
 if TYPE_CHECKING:
-    from argosy.deploy.chaos.api_fault_options import ApiFaultOptions
+    from argosy.deploy.faults.api_fault_options import ApiFaultOptions
 
 Words = list[str] | None
 
@@ -91,9 +91,10 @@ def inject_api_fault(options: Options) -> None:
     Choose one effect. Without a client selector, it hits all clients except for the cluster's own components. This
     needs no root, and also works on API-only clusters and envtest.
     """
-    from argosy import ApiWarning, yaml_io
-    from argosy.deploy.chaos.api_fault_options import build_api_fault
-    from argosy.kinds.chaos.api_fault import describe
+    from argosy import ApiWarning
+    from argosy._base import yaml_io
+    from argosy._kube.kinds.chaos.api_fault import describe
+    from argosy.deploy.faults.api_fault_options import build_api_fault
 
     warnings.simplefilter("ignore", ApiWarning)  # The same text is in the fault's status and is printed below.
     manifest = build_api_fault(_fault_options(options), as_flags=True)

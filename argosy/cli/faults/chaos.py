@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.faults import api, chaos_test, pod, target
 from argosy.cli.faults.report import (
     describe_kept_data,
@@ -30,7 +30,7 @@ from argosy.cli.options import (
 )
 
 if TYPE_CHECKING:
-    from argosy.deploy.chaos.schedule import Step
+    from argosy.deploy.faults.schedule import Step
 
 TargetsArgument = Annotated[
     list[str], typer.Argument(help="Components or nodes, as shown by `argosy status`.", metavar="COMPONENT…")
@@ -197,7 +197,7 @@ def limit_bandwidth(
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Limit components' network bandwidth."""
-    from argosy.objects.chaos import pod_faults
+    from argosy._kube.objects.chaos import pod_faults
 
     try:
         bits_per_s = pod_faults.bits_per_s(to)
@@ -250,8 +250,8 @@ def corrupt(
 
     The damage cannot be healed. The volume must be a local-path PVC or an emptyDir, and its pod or node may be down.
     """
-    from argosy.deploy.chaos import inject
-    from argosy.deploy.chaos.pods.volume_files import build_corrupt_fault
+    from argosy.deploy.faults import inject
+    from argosy.deploy.faults.pods.volume_files import build_corrupt_fault
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
@@ -302,7 +302,7 @@ def inject_random_faults(
 
     The schedule is printed first.
     """
-    from argosy.deploy.chaos import inject, runner, schedule
+    from argosy.deploy.faults import inject, runner, schedule
     from argosy.deploy.spec.layout import Layout
 
     as_json = is_json_output(output)
@@ -349,7 +349,7 @@ def status(
     context: target.ContextOption = "",
 ) -> None:
     """List the active faults, and how often each has hit something."""
-    from argosy.deploy.chaos import inject, journal
+    from argosy.deploy.faults import inject, journal
     from argosy.deploy.spec.layout import Layout
 
     as_json = is_json_output(output)
@@ -386,11 +386,11 @@ def heal(
     context: target.ContextOption = "",
 ) -> None:
     """Heal some or all of the active faults."""
-    from argosy.deploy.chaos import inject
-    from argosy.deploy.chaos.fault import FaultError
-    from argosy.deploy.chaos.healing import heal_all_kinds
-    from argosy.deploy.chaos.hits.misses import find_link_misses, find_misses
-    from argosy.deploy.chaos.kinds import get_fault_kind
+    from argosy.deploy.faults import inject
+    from argosy.deploy.faults.fault import FaultError
+    from argosy.deploy.faults.healing import heal_all_kinds
+    from argosy.deploy.faults.hits.misses import find_link_misses, find_misses
+    from argosy.deploy.faults.kinds import get_fault_kind
     from argosy.deploy.spec.layout import Layout
 
     chosen = target.choose_target(name, kubeconfig, context)
@@ -416,9 +416,9 @@ def heal(
 
 
 def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], for_: str, dry_run: bool) -> None:
-    from argosy.deploy.chaos import inject
-    from argosy.deploy.chaos.fault import Fault
-    from argosy.deploy.chaos.kinds import get_fault_kind
+    from argosy.deploy.faults import inject
+    from argosy.deploy.faults.fault import Fault
+    from argosy.deploy.faults.kinds import get_fault_kind
     from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 

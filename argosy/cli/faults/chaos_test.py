@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from argosy.base.errors import UserError, describe_error
-from argosy.base.terminal import sanitize_text
+from argosy._base.errors import UserError, describe_error
+from argosy._base.terminal import sanitize_text
 from argosy.cli.faults.pod import NamespaceOption
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import (
@@ -24,7 +24,7 @@ from argosy.cli.options import (
 )
 
 if TYPE_CHECKING:
-    from argosy.deploy.chaos.verdict.result import ChaosTestResult
+    from argosy._faults.chaos_test.result import ChaosTestResult
 
 BROKEN_SETUP: Final = 2
 FLAG_HEADINGS: Final = {
@@ -160,8 +160,8 @@ def check_application(options: Options) -> None:
         problem = describe_error(error) if is_expected else traceback.format_exc()
         print(f"argosy: {sanitize_text(_redact(problem, options.name))}", file=sys.stderr)
         raise typer.Exit(BROKEN_SETUP) from None
-    from argosy.deploy.chaos.verdict.summary import build_json
-    from argosy.recording.redaction import redact_json
+    from argosy._diagnosis.recording.redaction import redact_json
+    from argosy._faults.chaos_test.summary import build_json
 
     text = json.dumps(redact_json(build_json(result)), indent=1) if as_json else _redact(str(result), options.name)
     print(text, flush=True)  # A thread that the workload has started may delay the exit.
@@ -169,8 +169,8 @@ def check_application(options: Options) -> None:
 
 
 def _redact(text: str, cluster: str) -> str:
+    from argosy._diagnosis.recording.text_redaction import redact_text
     from argosy.deploy.spec.known_secrets import try_load_secret_values
-    from argosy.recording.text_redaction import redact_text
 
     try_load_secret_values(cluster)
     return redact_text(text)
@@ -179,7 +179,7 @@ def _redact(text: str, cluster: str) -> str:
 def _run(options: Options, as_json: bool) -> ChaosTestResult:
     import logging
 
-    from argosy.base.optional_dependencies import require_cluster_extra, require_linux
+    from argosy._base.optional_dependencies import require_cluster_extra, require_linux
 
     require_linux("A chaos test")
     require_cluster_extra()
@@ -187,8 +187,8 @@ def _run(options: Options, as_json: bool) -> ChaosTestResult:
     from argosy.deploy.spec.layout import Layout
 
     namespaces.enter_if_rootless(Layout(options.name))
-    from argosy.deploy.chaos.verdict.options import ChaosTestOptions
-    from argosy.deploy.chaos.verdict.run import run_test
+    from argosy._faults.chaos_test.options import ChaosTestOptions
+    from argosy._faults.chaos_test.run import run_test
 
     if logging.lastResort:  # Client libraries log a traceback for every connection that a fault breaks.
         logging.lastResort.addFilter(logging.Filter("argosy"))

@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Final
 
 import typer
 
-from argosy.base.errors import UserError, describe_error
-from argosy.base.terminal import sanitize_text
+from argosy._base.errors import UserError, describe_error
+from argosy._base.terminal import sanitize_text
 from argosy.cli.faults.explore_options import FLAG_HEADINGS, Options
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import command_from_dataclass, program_name
 
 if TYPE_CHECKING:
-    from argosy.explore.core.points import Point
-    from argosy.explore.core.report import Report
+    from argosy._faults.explore.core.points import Point
+    from argosy._faults.explore.core.report import Report
 
 BROKEN_SETUP: Final = 2
 INTERRUPTED: Final = 130
@@ -40,9 +40,9 @@ def explore(options: Options) -> None:
     Each run gets a new API-only cluster, so this needs no root. The exit code is 0 without findings, 1 with findings,
     2 if the operator or the scenario does not work even without faults, and 3 if too little was tested to tell.
     """
-    from argosy.explore.core.report import Report, build_json, build_junit, format_report
-    from argosy.recording import secret_values
-    from argosy.recording.text_redaction import redact_text
+    from argosy._diagnosis.recording import secret_values
+    from argosy._diagnosis.recording.text_redaction import redact_text
+    from argosy._faults.explore.core.report import Report, build_json, build_junit, format_report
 
     replay_command, report, problem = partial(_build_replay_command, options), Report(is_judged=False), ""
     try:
@@ -75,23 +75,23 @@ def explore(options: Options) -> None:
 
 
 def _run(options: Options) -> Report:
-    from argosy.base.optional_dependencies import require_cluster_extra, require_linux
+    from argosy._base.optional_dependencies import require_cluster_extra, require_linux
 
     require_linux("`argosy explore`")
     require_cluster_extra()
+    from argosy._faults.explore import explorer, html_report
+    from argosy._faults.explore.core.points import parse_point
+    from argosy._faults.explore.core.report import Report
+    from argosy._faults.explore.progress import TerminalProgress
     from argosy.cli.faults.explore_settings import read_settings
-    from argosy.explore import explorer, html_report
-    from argosy.explore.core.points import parse_point
-    from argosy.explore.core.report import Report
-    from argosy.explore.progress import TerminalProgress
 
     try:
         replay = parse_point(options.replay) if options.replay else None
     except ValueError as error:
         raise ValueError(f"--replay {options.replay}: {error}; `--list` prints the fault points") from None
     if options.go_test:
+        from argosy._faults.explore.gotest import exploration
         from argosy.cli.faults.explore_go_test import read_go_settings
-        from argosy.explore.gotest import exploration
 
         settings, selection = read_go_settings(options, replay)
         with TerminalProgress(sys.stderr, "Looking for envtest suites.") as progress:

@@ -7,13 +7,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from argosy._faults.explore.core.points import SUITE_ROUNDS, Point
+from argosy._faults.explore.gotest.exploration import Selection
+from argosy._faults.explore.gotest.plans import DEFAULT_FAULTS, FAULTS
+from argosy._faults.explore.project.configuration import FILE_NAME, read_configuration
+from argosy._faults.explore.settings import Settings
 from argosy.cli.faults import explore_settings
 from argosy.cli.faults.explore_options import Options
-from argosy.explore.core.points import SUITE_ROUNDS, Point
-from argosy.explore.gotest.exploration import Selection
-from argosy.explore.gotest.plans import DEFAULT_FAULTS, FAULTS
-from argosy.explore.project.configuration import FILE_NAME, read_configuration
-from argosy.explore.settings import Settings
 
 _SCENARIO_OPTIONS: Final = (
     *("dry_run", "save", "operator", "upgrade_from", "scenario", "setup", "service_account"),

@@ -7,7 +7,7 @@ from typing import Annotated, Final
 
 import typer
 
-from argosy import versions
+from argosy._kube import versions
 
 FLAG_HEADINGS: Final = {
     "Project options": "--dry-run --save",

@@ -9,23 +9,23 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from argosy import versions
-from argosy.base.terminal import sanitize_text
+from argosy._base.config_file.schema import suggest_name
+from argosy._base.host import RealClock
+from argosy._base.terminal import sanitize_text
+from argosy._faults.explore import rendering, scenario
+from argosy._faults.explore.core.coverage import parse_coverage, parse_shard
+from argosy._faults.explore.core.identity import parse_ids
+from argosy._faults.explore.core.ordering import FIRST_PHASE
+from argosy._faults.explore.core.points import SELECTABLE
+from argosy._faults.explore.project import configuration, inference, own_crds
+from argosy._faults.explore.project.commands import anchor_command
+from argosy._faults.explore.project.configuration import FILE_NAME, MAX_NODES, NETWORKS, Configuration
+from argosy._faults.explore.project.host import require_namespaces
+from argosy._faults.explore.project.summary import format_own_crds, format_summary
+from argosy._faults.explore.settings import NODES, SETTLE_S, Settings
+from argosy._kube import versions
 from argosy.cli.faults.explore_options import Options
 from argosy.cli.options import parse_duration_flag
-from argosy.config_file.schema import suggest_name
-from argosy.explore import rendering, scenario
-from argosy.explore.core.coverage import parse_coverage, parse_shard
-from argosy.explore.core.identity import parse_ids
-from argosy.explore.core.ordering import FIRST_PHASE
-from argosy.explore.core.points import SELECTABLE
-from argosy.explore.project import configuration, inference, own_crds
-from argosy.explore.project.commands import anchor_command
-from argosy.explore.project.configuration import FILE_NAME, MAX_NODES, NETWORKS, Configuration
-from argosy.explore.project.host import require_namespaces
-from argosy.explore.project.summary import format_own_crds, format_summary
-from argosy.explore.settings import NODES, SETTLE_S, Settings
-from argosy.host import RealClock
 
 MAX_JOBS: Final = 256
 BUILD_TIMEOUT_S: Final = 3600.0

@@ -9,11 +9,11 @@ from typing import Annotated, Any
 
 import typer
 
+from argosy._kube.objects.types import JsonObject
 from argosy.cli.faults import pod_io
 from argosy.cli.faults import target as cluster_flags
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
-from argosy.objects.types import JsonObject
 
 NamespaceOption = Annotated[str, typer.Option("-n", "--namespace", help="Namespace of the pods and Services.")]
 
@@ -165,7 +165,7 @@ def skew_clock(
     ] = None,
 ) -> JsonObject:
     """Shift the clock of containers' processes, including those that start later."""
-    from argosy.deploy.chaos.pods.clock_skew import build_clock_skew
+    from argosy.deploy.faults.pods.clock_skew import build_clock_skew
 
     return build_clock_skew(parse_duration_flag(by, "--by"), clock or ())
 
@@ -214,10 +214,10 @@ def _command(build: Callable[..., JsonObject], *shared: Callable[..., None]) -> 
 def _inject(
     effect: JsonObject, targets: list[str] | None, selector: str, dry_run: bool, for_: str = "", **flags: Any
 ) -> None:
-    from argosy import yaml_io
+    from argosy._base import yaml_io
+    from argosy._kube.objects.chaos import pod_faults
     from argosy.cli.faults.report import print_lapses
-    from argosy.deploy.chaos.pods.api import PodChaos
-    from argosy.objects.chaos import pod_faults
+    from argosy.deploy.faults.pods.api import PodChaos
 
     cluster = cluster_flags.choose_target(flags.pop("name"), flags.pop("kubeconfig"), flags.pop("context"))
     options = {flag: value for flag, value in flags.items() if value is not None}
@@ -268,7 +268,7 @@ def probe(
     import dataclasses
     import threading
 
-    from argosy.deploy.chaos.pods.probe import TrafficProbe
+    from argosy.deploy.faults.pods.probe import TrafficProbe
 
     as_json, for_s = is_json_output(output), parse_duration_flag(for_, "--for")
     if for_s <= 0:

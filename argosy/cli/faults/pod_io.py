@@ -7,8 +7,8 @@ from typing import Annotated, Any
 
 import typer
 
-from argosy.objects import durations
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import durations
+from argosy._kube.objects.types import JsonObject
 
 
 def to_go_duration(text: str) -> str:
@@ -39,7 +39,7 @@ def io_delay(
     percent: PercentOption = 100,
 ) -> JsonObject:
     """Delay file operations on a pod's volume."""
-    from argosy.deploy.chaos.pods.io_options import select_operations
+    from argosy.deploy.faults.pods.io_options import select_operations
 
     return {"ioDelay": {**select_operations(volume_path, path, method or (), percent), "latency": by}}
 
@@ -52,7 +52,7 @@ def io_error(
     percent: PercentOption = 100,
 ) -> JsonObject:
     """Fail file operations on a pod's volume."""
-    from argosy.deploy.chaos.pods.io_options import parse_errno, select_operations
+    from argosy.deploy.faults.pods.io_options import parse_errno, select_operations
 
     return {"ioError": {**select_operations(volume_path, path, method or (), percent), "errno": parse_errno(errno)}}
 
@@ -81,7 +81,7 @@ def http_status(
     ] = None,
 ) -> JsonObject:
     """Respond to pods' HTTP requests with another status code."""
-    from argosy.deploy.chaos.pods.io_options import replace_response
+    from argosy.deploy.faults.pods.io_options import replace_response
 
     return {"httpReplace": {"port": port, **replace_response(status, body, _parse_headers(set_header))}}
 
@@ -109,7 +109,7 @@ def on_http(
 
 def add_http_match(effect: JsonObject, flags: dict[str, Any]) -> None:
     """Move the flags that `on_http` declares into the options of an HTTP effect."""
-    from argosy.deploy.chaos.pods.io_options import take_http_match
+    from argosy.deploy.faults.pods.io_options import take_http_match
 
     for flag in ("request_header", "response_header"):
         flags[f"{flag}s"] = _parse_headers(flags.pop(flag))

@@ -5,24 +5,24 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy.base.terminal import escape_controls
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.terminal import escape_controls
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
-    from argosy.deploy.chaos.fault import Fault
-    from argosy.objects.types import JsonObject
+    from argosy._kube.objects.types import JsonObject
+    from argosy.deploy.faults.fault import Fault
 
 OVERDUE_S: Final = 10.0
 
 
 def fault_to_json(fault: Fault, cluster: str) -> dict[str, Any]:
     """Convert a fault to its entry in the `-o json` output."""
-    from argosy.deploy.chaos.hits.link_counts import read_hits
-    from argosy.deploy.chaos.kinds import get_fault_kind
+    from argosy._base.host import RealClock
+    from argosy._kube.objects.times import rfc3339
+    from argosy.deploy.faults.hits.link_counts import read_hits
+    from argosy.deploy.faults.kinds import get_fault_kind
     from argosy.deploy.spec.layout import Layout
-    from argosy.host import RealClock
-    from argosy.objects.times import rfc3339
 
     left_s = max(0.0, fault.until_s - RealClock().monotonic()) if fault.until_s else None
     is_overdue = 0 < fault.until_s < RealClock().monotonic() - OVERDUE_S
@@ -44,7 +44,7 @@ def list_warnings(faults: Sequence[Fault], cluster: str) -> list[str]:
     """Return the lapses of faults on a cluster's components, and the warnings about them."""
     if not faults:
         return []
-    from argosy.deploy.chaos.lapses import notices_of
+    from argosy.deploy.faults.lapses import notices_of
     from argosy.deploy.spec.layout import Layout
 
     return [notice.text for notice in notices_of(Layout(cluster), faults)]
@@ -52,10 +52,10 @@ def list_warnings(faults: Sequence[Fault], cluster: str) -> list[str]:
 
 def object_to_json(fault: JsonObject) -> dict[str, Any]:
     """Convert a fault that is an API object to its entry in the `-o json` output."""
-    from argosy.host import RealClock
-    from argosy.kinds.chaos import api_fault
-    from argosy.objects.durations import parse_go_duration
-    from argosy.objects.times import parse_rfc3339
+    from argosy._base.host import RealClock
+    from argosy._kube.kinds.chaos import api_fault
+    from argosy._kube.objects.durations import parse_go_duration
+    from argosy._kube.objects.times import parse_rfc3339
 
     if fault["kind"] == "PodFault":
         return _pod_fault_to_json(fault, RealClock().now())
@@ -75,7 +75,7 @@ def object_to_json(fault: JsonObject) -> dict[str, Any]:
 
 
 def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
-    from argosy.objects.chaos import hits, lapses, pod_faults
+    from argosy._kube.objects.chaos import hits, lapses, pod_faults
 
     status, left_s = fault["status"], pod_faults.remaining_s(fault, now_s)
     pods = pod_faults.affected_pods(fault)
@@ -104,7 +104,7 @@ def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject
     Each fault without an expiry is shown with the `argosy chaos heal` command that ends it. That command names
     `cluster`. If `cluster` is empty, the command-line flags in `its_flag` are appended to the command instead.
     """
-    from argosy.deploy.chaos.hits.misses import find_misses
+    from argosy.deploy.faults.hits.misses import find_misses
 
     its_flag = cluster_name_flag(cluster) if cluster else its_flag
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "HITS", "WHAT")]
@@ -129,7 +129,7 @@ def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject
 
 def print_lapses(objects: Sequence[JsonObject]) -> None:
     """Print the lapses and warnings of fault objects."""
-    from argosy.objects.chaos import lapses
+    from argosy._kube.objects.chaos import lapses
 
     for fault in objects:
         for text in (*lapses.describe_lapses(fault), *lapses.describe_warnings(fault)):

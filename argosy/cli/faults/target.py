@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from argosy.base.well_known import CLUSTER_NAME_ENV_VAR, cluster_name_flag, cluster_name_from_context
+from argosy._base.well_known import CLUSTER_NAME_ENV_VAR, cluster_name_flag, cluster_name_from_context
 from argosy.cli.options import DEFAULT_NAME, complete_cluster_names
 
 if TYPE_CHECKING:
-    from argosy.deploy.chaos.fault_objects import FaultObjects
-    from argosy.objects.types import JsonObject
+    from argosy._kube.objects.types import JsonObject
+    from argosy.deploy.faults.fault_objects import FaultObjects
 
 LOCAL_TIMEOUT_S: Final = 3.0
 
@@ -48,7 +48,7 @@ class Target:
         If the API of a cluster on this machine is down, warn and return an empty list, so that its other faults can
         still be listed.
         """
-        from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultsDisabled
+        from argosy.deploy.faults.fault_objects import ApiUnavailable, FaultsDisabled
 
         if not self.cluster:
             return self.objects.list()
@@ -63,14 +63,14 @@ class Target:
 
 def choose_target(name: str, kubeconfig: str, context: str) -> Target:
     """Return the cluster that the flags select. Raises ConfigError or ValueError if there is none."""
-    from argosy.deploy.chaos.fault_objects import FaultObjects
+    from argosy.deploy.faults.fault_objects import FaultObjects
     from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
     if not (kubeconfig or context) and (name := name or _default_cluster()):
         require_config(Layout(name))
         return Target(FaultObjects.of_cluster(name), name, cluster_name_flag(name))
-    from argosy.client import Client
+    from argosy._sdk.client import Client
 
     given = {"--kubeconfig": kubeconfig, "--context": context}
     its_flag = "".join(f" {flag} {shlex.quote(value)}" for flag, value in given.items() if value)
@@ -79,8 +79,8 @@ def choose_target(name: str, kubeconfig: str, context: str) -> Target:
 
 def _default_cluster() -> str:
     """Return the name of the cluster on this machine to use, or an empty string to use kubectl's current context."""
+    from argosy._sdk import connection
     from argosy.deploy.spec.cluster import list_clusters
-    from argosy.sdk import connection
 
     local = list_clusters()
     if DEFAULT_NAME in local:

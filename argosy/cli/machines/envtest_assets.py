@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from argosy import versions
+from argosy._kube import versions
 from argosy.cli.cluster_config.version_flags import KubernetesVersionOption
 
 
@@ -27,7 +27,7 @@ def envtest_assets(
 
     The command writes kube-apiserver and etcd executables that start Argosy, and adds kubectl if it is installed.
     """
-    from argosy.base import optional_dependencies
+    from argosy._base import optional_dependencies
     from argosy.deploy.envtest import assets
     from argosy.deploy.machine.kubectl import which
 

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base import well_known
-from argosy.base.well_known import CLUSTER_NAME_ENV_VAR
+from argosy._base import well_known
+from argosy._base.well_known import CLUSTER_NAME_ENV_VAR
 from argosy.cli.cluster_config import flag_values, kubelet_file
 from argosy.cli.help_layout import GroupedFlagsCommand
 from argosy.cli.machines import node_options
@@ -157,9 +157,9 @@ def _apply_cloud_metadata(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
     """
     import asyncio
 
+    from argosy._servers.lookup import instance_metadata
+    from argosy._wire.http import StreamHttpClient
     from argosy.deploy.spec.node_names import check_node_name, node_name_for_machine
-    from argosy.lookup import instance_metadata
-    from argosy.wire.http import StreamHttpClient
 
     if not cloud:
         raise ValueError("--metadata-url needs --cloud")
@@ -185,6 +185,8 @@ def _resume_or_rejoin(
     import asyncio
     from pathlib import Path
 
+    from argosy._wire import pki_checks
+    from argosy._wire.http import StreamHttpClient
     from argosy.cli.startup import processes, resume
     from argosy.deploy.join import bootstrap, tokens
     from argosy.deploy.lifecycle import launch
@@ -192,8 +194,6 @@ def _resume_or_rejoin(
     from argosy.deploy.machine import address_change
     from argosy.deploy.network import host_addresses
     from argosy.deploy.spec import cluster
-    from argosy.wire import pki_checks
-    from argosy.wire.http import StreamHttpClient
 
     existing = cluster.load_config(layout)
     if existing is None or existing.has_control_plane:
@@ -257,8 +257,8 @@ def _describe_change(before: ClusterConfig, after: ClusterConfig, server: str) -
 
 def _is_valid_now(path: str) -> bool:
     """Return whether a certificate file can be read, and is valid by this machine's clock."""
+    from argosy._base.host import RealClock
     from argosy.deploy.machine import wrong_clock
-    from argosy.host import RealClock
 
     span = wrong_clock.read_validity(path)
     return span is not None and span[0] <= RealClock().now() <= span[1]
@@ -292,9 +292,9 @@ def _request_identity(server: tuple[str, int], token: JoinToken, node: str, node
     """Exchange the join token for the node's credentials. Raises JoinError or DiscoveryError."""
     import asyncio
 
+    from argosy._base.host import real_host
+    from argosy._wire.http import StreamHttpClient
     from argosy.deploy.join import bootstrap
-    from argosy.host import real_host
-    from argosy.wire.http import StreamHttpClient
 
     return asyncio.run(bootstrap.bootstrap_node(StreamHttpClient(), real_host().clock, server, token, node, node_ip))
 

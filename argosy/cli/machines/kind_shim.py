@@ -41,7 +41,7 @@ def kind_shim(
 
     It takes kind's create, delete, get, load and export commands, and names contexts kind-NAME.
     """
-    from argosy.base import optional_dependencies
+    from argosy._base import optional_dependencies
     from argosy.deploy.envtest import assets
 
     optional_dependencies.require_cluster_extra()

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag, recreate_cluster_hint
+from argosy._base.well_known import cluster_name_flag, recreate_cluster_hint
 from argosy.cli.cluster_config import cidrs, flag_values, scheduler_file, version_flags
 from argosy.cli.cluster_config.cidrs import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
@@ -82,11 +82,11 @@ def start_server(options: ServerOptions) -> None:
 
     The command prints the `argosy join` line to run on each node.
     """
+    from argosy._servers.lookup.instance_metadata import METADATA_CLIENTS
     from argosy.cli.machines.token import create_node_token, join_command
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout
-    from argosy.lookup.instance_metadata import METADATA_CLIENTS
 
     preflight.check_root()
     name = options.name

@@ -107,7 +107,7 @@ def _forward_ports(
     import asyncio
     import sys
 
-    from argosy.base import syscalls
+    from argosy._base import syscalls
     from argosy.deploy.lifecycle.host_access import service_urls
     from argosy.deploy.linux import netns
     from argosy.deploy.network import relay
@@ -137,7 +137,7 @@ def install_unit(name: NameOption = DEFAULT_NAME) -> None:
 
     The unit takes over what `up`, `server` or `join` started on this machine, which keeps running.
     """
-    from argosy.base import well_known
+    from argosy._base import well_known
     from argosy.deploy.lifecycle import systemd
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.machine import preflight

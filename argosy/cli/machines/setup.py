@@ -31,7 +31,7 @@ def setup(
 
     Existing services are not touched. Services that come with the new packages are not started, now or at boot.
     """
-    from argosy.base import optional_dependencies
+    from argosy._base import optional_dependencies
     from argosy.deploy.machine import installation, kubectl, packages
     from argosy.deploy.machine.checks import runtime
 

@@ -60,8 +60,8 @@ def create_token(
     node_taint: node_options.NodeTaintsOption = None,
 ) -> None:
     """Create a token and print the join command."""
+    from argosy._servers.lookup import instance_metadata
     from argosy.deploy.join import start_script as script
-    from argosy.lookup import instance_metadata
 
     labels, taints = node_options.validate_labels_and_taints(node_label, node_taint)
     if start_script:
@@ -110,8 +110,8 @@ def list_tokens(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") 
         finally:
             await api.close()
 
+    from argosy._base.host import RealClock
     from argosy.cli.table import print_table
-    from argosy.host import RealClock
 
     found, now_s = asyncio.run(ask()), RealClock().now()
     if as_json:
@@ -130,7 +130,7 @@ def _token_purpose(token: TokenInfo) -> str:
 
 def _as_json(token: TokenInfo) -> dict[str, str | None]:
     """Convert a token to its JSON output. `expires` is null for a token that never expires."""
-    from argosy.objects import times
+    from argosy._kube.objects import times
 
     expires = None if token.expires_s is None else times.rfc3339(token.expires_s)
     return {
@@ -172,9 +172,9 @@ def create_node_token(
     """Create a join token for nodes. Raises ApiError."""
     import asyncio
 
+    from argosy._base.host import real_host
     from argosy.deploy.join import tokens
     from argosy.deploy.lifecycle import bring_up
-    from argosy.host import real_host
 
     with open(f"{layout.pki_dir}/ca.crt", "rb") as file:
         ca_pem = file.read()
@@ -193,11 +193,11 @@ def _create_server_token(layout: Layout, config: ClusterConfig, ttl_s: float, de
     """Create a join token for control planes. Raises ValueError, EtcdMembershipError, TokenError or ApiError."""
     import asyncio
 
-    from argosy.base.well_known import cluster_name_flag
+    from argosy._base.host import real_host
+    from argosy._base.well_known import cluster_name_flag
     from argosy.deploy.join import server_tokens
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.credentials import handover
-    from argosy.host import real_host
 
     if config.endpoint is None:
         raise ValueError(
@@ -251,7 +251,7 @@ def _seconds(ttl: str) -> float:
 
 
 def _time_left(expires_s: float | None, now_s: float) -> str:
-    from argosy.objects import durations
+    from argosy._kube.objects import durations
 
     if expires_s is None:
         return "forever"

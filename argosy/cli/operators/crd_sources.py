@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from argosy import yaml_io
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._base import yaml_io
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
 TYPE: Final = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
@@ -30,7 +30,7 @@ def from_files(paths: Sequence[str]) -> list[JsonObject]:
 
 def from_cluster(names: Sequence[str], kubeconfig: str, context: str) -> list[JsonObject]:
     """Return a cluster's CRDs with these names or in these API groups. Raises ValueError if a name matches none."""
-    from argosy.sync_client import SyncClient
+    from argosy._sdk.sync_client import SyncClient
 
     with SyncClient.connect(kubeconfig, context=context) as client:
         listed = client.customresourcedefinitions.list().items

@@ -72,9 +72,9 @@ def manifests(
     ] = None,
 ) -> None:
     """Print an operator's CRDs, RBAC rules, Deployment and webhook configurations as YAML."""
-    from argosy import yaml_io
+    from argosy._base import yaml_io
+    from argosy._sdk.operators.options import split_values
     from argosy.cli.operators.target import load
-    from argosy.operators.options import split_values
 
     parts = [part.lower() for part in split_values(only or ())] or list(PARTS)
     if unknown := [part for part in parts if part not in PARTS]:
@@ -101,8 +101,8 @@ def types(
     context: Annotated[str, typer.Option(help="Kubeconfig context for --from-cluster.")] = "",
 ) -> None:
     """Print Python classes for existing CRDs."""
+    from argosy._sdk.custom_resources.generator import generate
     from argosy.cli.operators import crd_sources
-    from argosy.custom_resources.generator import generate
 
     if (kubeconfig or context) and not from_cluster:
         raise ValueError("--kubeconfig and --context need --from-cluster")
@@ -133,10 +133,10 @@ def image(
 
     This needs Linux, but neither Docker nor a network.
     """
+    from argosy._sdk.operators.manifests import USER_ID, default_image
     from argosy.cli.operators import target as targets
     from argosy.deploy.images import python_image
     from argosy.deploy.images.debian import normalize_image_name
-    from argosy.operators.manifests import USER_ID, default_image
 
     if not load and output is None:
         raise ValueError("no destination for the image: pass --load or --output FILE")

@@ -11,8 +11,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from argosy.objects import names
-from argosy.operators.operator import check_name
+from argosy._kube.objects import names
+from argosy._sdk.operators.operator import check_name
 
 TEMPLATES: Final = Path(__file__).with_name("template")
 FILES: Final = {

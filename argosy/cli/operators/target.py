@@ -13,7 +13,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
 
-from argosy.operators.operator import Operator
+from argosy._sdk.operators.operator import Operator
 
 
 @dataclass(frozen=True)

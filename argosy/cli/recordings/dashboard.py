@@ -17,10 +17,10 @@ import typer
 from argosy.cli.options import DEFAULT_NAME, NameOption
 
 if TYPE_CHECKING:
-    from argosy.recording.file_format import RecordingLine
-    from argosy.ui.actions import ClusterActions
-    from argosy.ui.feed import TimelineFeed
-    from argosy.ui.server import UiServer
+    from argosy._diagnosis.recording.file_format import RecordingLine
+    from argosy._diagnosis.ui.actions import ClusterActions
+    from argosy._diagnosis.ui.feed import TimelineFeed
+    from argosy._diagnosis.ui.server import UiServer
 
 
 def register(app: typer.Typer) -> None:
@@ -47,8 +47,8 @@ def serve_ui(
 
     The UI is served until you press Ctrl-C.
     """
-    from argosy.recording import file
-    from argosy.ui.feed import TimelineFeed
+    from argosy._diagnosis.recording import file
+    from argosy._diagnosis.ui.feed import TimelineFeed
 
     if recording and getattr(context.get_parameter_source("name"), "name", "") == "COMMANDLINE":
         raise ValueError("a recording cannot be combined with --name, which selects a running cluster")
@@ -84,10 +84,10 @@ def serve_ui(
 
 
 def _write_html(recording: str, html: str) -> None:
+    from argosy._diagnosis.recording import file
+    from argosy._diagnosis.recording.redaction import RecordingRedactor
+    from argosy._diagnosis.ui import page
     from argosy.deploy.lifecycle import export
-    from argosy.recording import file
-    from argosy.recording.redaction import RecordingRedactor
-    from argosy.ui import page
 
     with file.translate_corruption_errors(recording):
         # Recordings from earlier releases were redacted less, and an HTML file is meant to be shared.
@@ -103,16 +103,16 @@ def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
 
     The cluster is recorded at least until the block ends.
     """
+    from argosy._base.host import RealClock
+    from argosy._diagnosis.recording.follower import RecordingFollower
+    from argosy._diagnosis.ui.actions import ClusterActions
+    from argosy._diagnosis.ui.feed import TimelineFeed
     from argosy.deploy.lifecycle import recording
     from argosy.deploy.lifecycle.credentials import kubeconfig
     from argosy.deploy.spec import cluster
     from argosy.deploy.spec.admin_kubeconfig import api_url, build_admin_kubeconfig
     from argosy.deploy.spec.known_secrets import load_secret_values
     from argosy.deploy.spec.layout import Layout
-    from argosy.host import RealClock
-    from argosy.recording.follower import RecordingFollower
-    from argosy.ui.actions import ClusterActions
-    from argosy.ui.feed import TimelineFeed
 
     layout, feed, stop = Layout(name), TimelineFeed(), threading.Event()
     config = cluster.require_config(layout)
@@ -132,7 +132,7 @@ def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
 
 
 def _listen(port: int, feed: TimelineFeed, actions: ClusterActions | None) -> UiServer:
-    from argosy.ui.server import UiServer
+    from argosy._diagnosis.ui.server import UiServer
 
     try:
         return UiServer(port, feed, actions)

@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 
 
@@ -84,9 +84,9 @@ def save_recording(
 
     Secret data and tokens are left out. This also works for a stopped or broken cluster.
     """
+    from argosy._base.files import atomic_file
     from argosy.deploy.lifecycle import export, recording
     from argosy.deploy.spec.layout import Layout
-    from argosy.files import atomic_file
 
     if os.path.lexists(file):
         raise ValueError(f"{file} already exists; choose another name")

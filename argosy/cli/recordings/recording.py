@@ -11,7 +11,7 @@ import typer
 from argosy.cli.options import parse_duration_flag
 
 if TYPE_CHECKING:
-    from argosy.recording.history import History
+    from argosy._diagnosis.recording.history import History
 
 _NAMESPACE_FLAGS: Final = ("-n", "-A")
 VERBS: Final = {
@@ -69,9 +69,9 @@ def show_recording(
 
     Show the state at one point in time (the end by default), or what changed between two points.
     """
+    from argosy._diagnosis.recording.file import read_recording, translate_corruption_errors
+    from argosy._diagnosis.recording.history import History
     from argosy.cli.recordings import views
-    from argosy.recording.file import read_recording, translate_corruption_errors
-    from argosy.recording.history import History
 
     verb, *rest = words or [""]
     if verb not in VERBS:
@@ -111,7 +111,7 @@ def _parse_time(history: History, text: str, flag: str) -> float:
 
 
 def _warn_of_gaps(history: History, from_s: float, to_s: float, what: str) -> None:
-    from argosy.why.explanation import sanitize_line
+    from argosy._diagnosis.why.explanation import sanitize_line
 
     for line in history.lines:
         is_gap = line["type"] == "gap" and line["what"] == what

@@ -6,13 +6,13 @@ import difflib
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from argosy import kinds
+from argosy._diagnosis.recording.history import CRD_RESOURCE, History
+from argosy._kube import kinds
+from argosy._kube.kinds.chaos import FAULT_KINDS
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.crd import columns
-from argosy.kinds.chaos import FAULT_KINDS
-from argosy.kinds.kind import Kind
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.recording.history import CRD_RESOURCE, History
 
 
 @dataclass(frozen=True)

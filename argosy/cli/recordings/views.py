@@ -10,21 +10,22 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import why, yaml_io
+from argosy._base import yaml_io
+from argosy._diagnosis import why
+from argosy._diagnosis.recording.exits import describe_exit_code
+from argosy._diagnosis.recording.file_format import RecordingLine
+from argosy._diagnosis.recording.history import History, container_names
+from argosy._diagnosis.why.diagnosis import explain_missing, list_unchecked
+from argosy._diagnosis.why.explanation import sanitize_line
+from argosy._diagnosis.why.rules.phrases import format_unchecked
+from argosy._diagnosis.why.snapshot import last_event_timestamp, qualified_kind, to_unix_seconds
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.cli.recordings import resources
 from argosy.cli.recordings.resources import ObjectSelection
 from argosy.cli.table import print_table
-from argosy.kinds.kind import Kind
-from argosy.objects import meta, selectors
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.recording.exits import describe_exit_code
-from argosy.recording.file_format import RecordingLine
-from argosy.recording.history import History, container_names
-from argosy.why.diagnosis import explain_missing, list_unchecked
-from argosy.why.explanation import sanitize_line
-from argosy.why.rules.phrases import format_unchecked
-from argosy.why.snapshot import last_event_timestamp, qualified_kind, to_unix_seconds
 
 OUTPUT_FORMATS: Final = ("wide", "yaml", "json", "name")
 NOISY_RESOURCES: Final = ("events", "leases.coordination.k8s.io")

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import command_from_dataclass, format_error
 
 if TYPE_CHECKING:
-    from argosy.simulation.inputs.flags import InputFlags
-    from argosy.simulation.result import Backtest, Result, Study
-    from argosy.simulation.scenario import Scenario
+    from argosy._faults.simulation.inputs.flags import InputFlags
+    from argosy._faults.simulation.result import Backtest, Result, Study
+    from argosy._faults.simulation.scenario import Scenario
 
 BAD_INPUT: Final = 2
 MAX_SEEDS: Final = 100
@@ -145,7 +145,7 @@ def simulate(options: Options) -> None:
 
 
 def _print_unmet_assertions(study: Study) -> None:
-    from argosy.why.explanation import sanitize_line
+    from argosy._diagnosis.why.explanation import sanitize_line
 
     unmet = [(variant, check) for variant in study.variants for check in variant.checks if not check.passed]
     for variant, check in unmet:
@@ -156,17 +156,17 @@ def _print_unmet_assertions(study: Study) -> None:
 
 
 def _run(options: Options) -> Study:
-    from argosy.base.optional_dependencies import require_cluster_extra
+    from argosy._base.optional_dependencies import require_cluster_extra
 
     require_cluster_extra()
     from msgspec.structs import replace
 
-    from argosy.host import RealClock
-    from argosy.simulation.inputs.build import list_side_paths
-    from argosy.simulation.study.assertions import parse_assertion
-    from argosy.simulation.study.plan import Plan
-    from argosy.simulation.study.progress import ProgressLine
-    from argosy.simulation.study.runner import run_jobs
+    from argosy._base.host import RealClock
+    from argosy._faults.simulation.inputs.build import list_side_paths
+    from argosy._faults.simulation.study.assertions import parse_assertion
+    from argosy._faults.simulation.study.plan import Plan
+    from argosy._faults.simulation.study.progress import ProgressLine
+    from argosy._faults.simulation.study.runner import run_jobs
 
     limits = {"--seed": (0, MAX_SEED), "--seeds": (1, MAX_SEEDS), "--jobs": (0, MAX_JOBS)}
     for flag, (least, most) in limits.items():
@@ -206,8 +206,8 @@ def _run(options: Options) -> Study:
 
 
 def _print_loads(scenario: Scenario) -> None:
-    from argosy.simulation.inputs.load.rates import describe_load
-    from argosy.why.explanation import sanitize_line
+    from argosy._diagnosis.why.explanation import sanitize_line
+    from argosy._faults.simulation.inputs.load.rates import describe_load
 
     loads = {f"Service {each.pool}" if each.pool else each.label: each.load for each in scenario.workloads}
     lines = [f"The load of {name} has {describe_load(load)}." for name, load in loads.items() if load]
@@ -217,13 +217,13 @@ def _print_loads(scenario: Scenario) -> None:
 
 
 def _build_scenarios(options: Options, flags: InputFlags, workers: int) -> tuple[list[Scenario], Backtest | None]:
-    from argosy.host import RealClock
-    from argosy.simulation.history.fit import build_fitted_scenarios
-    from argosy.simulation.history.queries import HistoryFlags
-    from argosy.simulation.inputs.build import build_scenarios
-    from argosy.simulation.study.messages import Job
-    from argosy.simulation.study.progress import ProgressLine
-    from argosy.simulation.study.runner import run_jobs
+    from argosy._base.host import RealClock
+    from argosy._faults.simulation.history.fit import build_fitted_scenarios
+    from argosy._faults.simulation.history.queries import HistoryFlags
+    from argosy._faults.simulation.inputs.build import build_scenarios
+    from argosy._faults.simulation.study.messages import Job
+    from argosy._faults.simulation.study.progress import ProgressLine
+    from argosy._faults.simulation.study.runner import run_jobs
 
     def run(scenarios: Sequence[Scenario]) -> list[Result]:
         with ProgressLine(sys.stderr, RealClock()) as progress:
@@ -243,8 +243,8 @@ def _build_scenarios(options: Options, flags: InputFlags, workers: int) -> tuple
 
 
 def _read_input_flags(options: Options) -> InputFlags:
-    from argosy.simulation.inputs.flags import InputFlags
-    from argosy.simulation.inputs.load.series import CHOICES
+    from argosy._faults.simulation.inputs.flags import InputFlags
+    from argosy._faults.simulation.inputs.load.series import CHOICES
 
     return InputFlags(
         files=options.files or (),
@@ -285,9 +285,9 @@ def _prepare_output(flag: str, path: str, taken: list[str]) -> None:
 def _write_reports(study: Study, html: str, *, as_json: bool) -> None:
     from rich.console import Console
 
-    from argosy.simulation.report.json_output import render_json
-    from argosy.simulation.report.page import render_html
-    from argosy.simulation.report.terminal import print_report
+    from argosy._faults.simulation.report.json_output import render_json
+    from argosy._faults.simulation.report.page import render_html
+    from argosy._faults.simulation.report.terminal import print_report
 
     if html:
         Path(html).write_text(render_html(study), encoding="utf-8")

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import fields
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy.base import optional_dependencies, well_known
+from argosy._base import optional_dependencies, well_known
 from argosy.cli.cluster_config import changes, flag_values, process_flags, scheduler_file, version_flags
 from argosy.cli.cluster_config import cidrs as address_ranges
 from argosy.cli.options import program_name
@@ -82,7 +82,7 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
     `new` holds the `argosy up` flags if the cluster is being created, and is None if it exists. Raises ValueError or
     LaunchError.
     """
-    from argosy.base.well_known import context_name
+    from argosy._base.well_known import context_name
     from argosy.deploy.lifecycle import audit, cleanup, launch
     from argosy.deploy.lifecycle.api_only import PendingControlPlane
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs

@@ -6,15 +6,15 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.cli.options import program_name
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._kube.objects.types import JsonObject
+    from argosy._sdk.client import Client
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
-    from argosy.objects.types import JsonObject
 
 DEMO_NAMESPACE = "production"
 READY_TIMEOUT_S = 120.0
@@ -28,7 +28,7 @@ def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     """Create the demo's objects, wait for its pods and print commands to try. Raises StartupTimeoutError or
     ApiError.
     """
-    from argosy.base.well_known import context_name
+    from argosy._base.well_known import context_name
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.nodes import service_rules
 
@@ -61,7 +61,7 @@ Up after {progress.elapsed_s():.1f} s. kubectl's context is {context!r}. Try:
 
 
 def _objects() -> list[JsonObject]:
-    from argosy import yaml_io
+    from argosy._base import yaml_io
 
     found: list[Any] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": DEMO_NAMESPACE}}]
     for name in DEMO_MANIFESTS:
@@ -72,7 +72,7 @@ def _objects() -> list[JsonObject]:
 
 
 async def _ensure(api: Client, obj: JsonObject) -> None:
-    from argosy.objects.errors import ApiError
+    from argosy._kube.objects.errors import ApiError
 
     group, version, plural = RESOURCE_BY_KIND[obj["kind"]]
     try:

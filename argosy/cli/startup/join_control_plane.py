@@ -13,9 +13,11 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.host import real_host
+from argosy._base.ip_families import join_host_port
+from argosy._base.well_known import cluster_name_flag
+from argosy._wire.http import StreamHttpClient
 from argosy.cli.cluster_config import process_flags
 from argosy.cli.progress import Progress
 from argosy.cli.startup import processes, resume
@@ -33,8 +35,6 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.shared_directory import create_state_dir
-from argosy.host import real_host
-from argosy.wire.http import StreamHttpClient
 
 
 @dataclass(frozen=True)

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
+    from argosy._sdk.manifests.reading import Manifest
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
-    from argosy.sdk.manifests.reading import Manifest
 
 
 def read_manifests(paths: Sequence[str]) -> Sequence[Manifest]:
     """Read the manifests at the given paths. Raises ManifestError, ValueError or OSError."""
     if not paths:
         return ()
+    from argosy._sdk.manifests import reading
     from argosy.cli.cluster_config import flag_values
-    from argosy.sdk.manifests import reading
 
     return reading.read(flag_values.resolve_manifest_paths(list(paths)))
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from argosy.base.well_known import is_host_root, is_in_rootless_cluster
+from argosy._base.well_known import is_host_root, is_in_rootless_cluster
 from argosy.cli.cluster_config.up_options import UpOptions
 from argosy.cli.startup import docker_client
 from argosy.deploy.config.file_settings import FileSettings

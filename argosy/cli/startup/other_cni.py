@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.options import program_name
 
 if TYPE_CHECKING:
@@ -23,10 +23,10 @@ def print_remaining_steps(config: ClusterConfig) -> None:
     """Print what the user must still install if the cluster has no built-in CNI plugin or no Service proxy."""
     if config.has_builtin_cni and config.proxy_mode != "none":
         return
+    from argosy._servers.pod_network import third_party_cni
     from argosy.deploy.linux import cgroups
     from argosy.deploy.network.network import build_topology
     from argosy.deploy.spec.layout import Layout
-    from argosy.pod_network import third_party_cni
 
     if not config.has_builtin_cni:
         print(f"Nodes become Ready once a CNI plugin runs on them. The pod CIDR is {config.cluster_cidr}.")

@@ -11,8 +11,8 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
-from argosy.base.errors import describe_error
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import describe_error
+from argosy._base.well_known import cluster_name_flag
 from argosy.cli.progress import Progress
 from argosy.cli.startup import other_cni, repairs
 from argosy.deploy.linux import time_limits
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
     from concurrent.futures import Future
 
-    from argosy.client import Client
+    from argosy._sdk.client import Client
     from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
     from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
     from argosy.deploy.spec.external_etcd import EtcdTlsFiles
@@ -186,8 +186,8 @@ def _await_endpoint(layout: Layout, endpoint: ControlPlaneEndpoint, progress: Pr
 async def _wait_supervised(
     layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float, loading: Future[Any]
 ) -> None:
+    from argosy._base.host import real_host
     from argosy.deploy.lifecycle import image_loading, launch
-    from argosy.host import real_host
 
     checks, clock = itertools.count(1), real_host().clock
     begun_s = clock.monotonic()
@@ -213,7 +213,7 @@ async def wait_while_checking(waiting: Coroutine[Any, Any, None], check: Callabl
     """Await `waiting` while calling `check` periodically in a thread. An exception from either ends the wait."""
     import asyncio
 
-    from argosy.tasks import background
+    from argosy._base.tasks import background
 
     async def keep_checking() -> None:
         while True:

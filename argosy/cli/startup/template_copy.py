@@ -8,7 +8,8 @@ from collections.abc import Callable
 from dataclasses import fields
 from typing import TYPE_CHECKING, Final
 
-from argosy.base.optional_dependencies import require_linux
+from argosy._base.host import RealClock
+from argosy._base.optional_dependencies import require_linux
 from argosy.cli.progress import Progress
 from argosy.cli.startup.network_choice import join_docker_network
 from argosy.deploy.lifecycle import image_loading, launch
@@ -16,7 +17,6 @@ from argosy.deploy.lifecycle.backup import restore, service_readiness, unsaved_v
 from argosy.deploy.lifecycle.templates import copying, directory, workloads
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.cluster import require_config
-from argosy.host import RealClock
 
 if TYPE_CHECKING:
     from argosy.cli.cluster_config.up_options import UpOptions

@@ -5,15 +5,15 @@ from __future__ import annotations
 import warnings
 from typing import NoReturn, Unpack
 
-from argosy.deploy.chaos.api_fault_options import ApiFaultOptions
-from argosy.deploy.chaos.fault import FaultError
-from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultObjects
-from argosy.deploy.chaos.healing import heal_objects
-from argosy.deploy.chaos.hits.misses import find_misses, report_misses
-from argosy.deploy.chaos.injected_api_fault import InjectedApiFault, inject_api_fault
-from argosy.deploy.chaos.pods.api import PodChaos
-from argosy.deploy.chaos.pods.injected import report_healed
-from argosy.objects import meta
+from argosy._kube.objects import meta
+from argosy.deploy.faults.api_fault_options import ApiFaultOptions
+from argosy.deploy.faults.fault import FaultError
+from argosy.deploy.faults.fault_objects import ApiUnavailable, FaultObjects
+from argosy.deploy.faults.healing import heal_objects
+from argosy.deploy.faults.hits.misses import find_misses, report_misses
+from argosy.deploy.faults.injected_api_fault import InjectedApiFault, inject_api_fault
+from argosy.deploy.faults.pods.api import PodChaos
+from argosy.deploy.faults.pods.injected import report_healed
 
 
 class UnsupportedFault(FaultError, AttributeError):

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 import msgspec
 
-from argosy.client import Client
-from argosy.deploy.chaos.fault_objects import FaultObjects
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy.deploy.faults.fault_objects import FaultObjects
 from argosy.testcontainers import ArgosyContainer, ContainerError
 from argosy.testing import clusters
 from argosy.testing.clusters import Cluster, Word
@@ -24,7 +24,7 @@ from argosy.testing.failures import CommandFailed, should_hide_traceback
 from argosy.testing.steps import record_as_step
 
 if TYPE_CHECKING:
-    from argosy.deploy.chaos.api import Chaos
+    from argosy._faults.api import Chaos
 
 HOST_COMMANDS: Final = (
     *("up", "down", "backup", "restore", "template", "export", "kubeconfig", "record save", "recording"),
@@ -125,7 +125,7 @@ class ContainerCluster(Cluster):
         return len(self.get("nodes")["items"])
 
     def _load_secret_values(self) -> None:
-        from argosy.recording import secret_values
+        from argosy._diagnosis.recording import secret_values
 
         with contextlib.suppress(ContainerError, ValueError):  # The container may be gone, or of an earlier release.
             printed = self.container.argosy("container", "secret-values").stdout
@@ -138,7 +138,7 @@ class ContainerCluster(Cluster):
         self.container.move_out(inside, directory)
 
     def _read_recording(self, since_s: float, title: str, extra_lines: Sequence[JsonObject]) -> list[JsonObject]:
-        from argosy.recording import file
+        from argosy._diagnosis.recording import file
 
         inside = self.container.new_path()
         request = {"since_s": since_s, "title": title, "extra_lines": extra_lines}

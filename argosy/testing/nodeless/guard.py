@@ -19,16 +19,16 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol
 
 import pytest
 
-from argosy.host import RealClock
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
+from argosy._base.host import RealClock
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.testing.failures import should_hide_traceback
 from argosy.testing.nodeless import pod_waits
 from argosy.testing.nodeless.pod_waits import PodWait
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
     from argosy.testing.kubectl_get import ResourceTarget
 
 GRACE_S: Final = 2.0
@@ -115,8 +115,8 @@ def _check_all(clusters: list[Guarded], wait: PodWait, *, has_succeeded: bool) -
 
 
 def _wrap_waits() -> None:
-    from argosy.sdk import rollouts, watch
-    from argosy.sdk.manifests import applying
+    from argosy._sdk import rollouts, watch
+    from argosy._sdk.manifests import applying
 
     for name in ("communicate", "wait"):
         _patch.setattr(subprocess.Popen, name, _wrap_process(getattr(subprocess.Popen, name)))

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from types import CodeType, FunctionType
 from typing import Final
 
-from argosy.objects import meta, times
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta, times
+from argosy._kube.objects.types import JsonObject
 
 _DAEMON_SET: Final = "daemonsets?|ds"
 _KIND: Final = f"pods?|po|jobs?|deployments?|deploy|statefulsets?|sts|replicasets?|rs|{_DAEMON_SET}"

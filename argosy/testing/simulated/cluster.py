@@ -9,19 +9,19 @@ from collections.abc import Callable, Coroutine, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
 from argosy.testing.base_cluster import POLL_S, BaseCluster, format_like_kubectl
 from argosy.testing.failures import CommandFailed
 
 if TYPE_CHECKING:
-    from argosy.client import Client
-    from argosy.controller import Controller
-    from argosy.custom_resources import CustomResource
-    from argosy.objects.types import JsonObject
-    from argosy.operators.operator import Operator
-    from argosy.operators.reconciler import Reconciler
-    from argosy.sdk.manifests.reading import Manifest
+    from argosy._kube.objects.types import JsonObject
+    from argosy._sdk.client import Client
+    from argosy._sdk.controllers.controller import Controller
+    from argosy._sdk.custom_resources import CustomResource
+    from argosy._sdk.manifests.reading import Manifest
+    from argosy._sdk.operators.operator import Operator
+    from argosy._sdk.operators.reconciler import Reconciler
     from argosy.testing.simulated.simulation import Simulation
 
 T = TypeVar("T")
@@ -84,8 +84,8 @@ class SimulatedCluster(BaseCluster):
         import asyncio
         from dataclasses import replace
 
-        from argosy import custom_resources
-        from argosy.operators.operator import Operator, declaration_of
+        from argosy._sdk import custom_resources
+        from argosy._sdk.operators.operator import Operator, declaration_of
         from argosy.testing.simulated.webhooks import register_webhooks, webhook_host
 
         if not isinstance(operator, Operator):
@@ -115,7 +115,7 @@ class SimulatedCluster(BaseCluster):
 
         After a CRD or a Namespace, wait until it can be used. Raises CommandFailed if an object is rejected.
         """
-        from argosy.sdk.manifests.applying import Applier
+        from argosy._sdk.manifests.applying import Applier
 
         for item in (each for source in objects for each in _read_objects(source)):
             try:
@@ -156,7 +156,7 @@ class SimulatedCluster(BaseCluster):
         Their containers pass probes after `startup_s`, and exit with code 0 after `run_time_s` or with code 1 after
         `crash_after_s`. By default, a pod whose restart policy is not `Always` succeeds after 10 seconds.
         """
-        from argosy.objects import selectors
+        from argosy._kube.objects import selectors
 
         fields = {"startup_s": startup_s, "crash_after_s": crash_after_s, "never_ready": never_ready}
         if run_time_s is not None or crash_after_s is not None:
@@ -195,8 +195,8 @@ class SimulatedCluster(BaseCluster):
 
 
 def _read_objects(source: JsonObject | CustomResource | str | os.PathLike[str]) -> Iterator[Manifest]:
-    from argosy.operators.resource_types import as_dict
-    from argosy.sdk.manifests import reading
+    from argosy._sdk.manifests import reading
+    from argosy._sdk.operators.resource_types import as_dict
 
     if isinstance(source, str | os.PathLike):
         yield from reading.read_source(source, allows_duplicate_keys=True)

@@ -18,7 +18,7 @@ from unittest import mock
 
 import time_machine
 
-from argosy.simulation.core.virtual import VirtualClock, VirtualLoop
+from argosy._faults.simulation.core.virtual import VirtualClock, VirtualLoop
 from argosy.testing.failures import SimulationFailed
 
 _REFUSED_EVENTS: Final = {

@@ -16,8 +16,8 @@ from typing import Final
 
 import pytest
 
-from argosy import versions
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies
+from argosy._kube import versions
 from argosy.testing import results
 from argosy.testing.options import OPTIONS_STASH_KEY
 from argosy.testing.simulated.cluster import SimulatedCluster
@@ -139,8 +139,8 @@ def _results_directory(item: pytest.Item) -> Path:
 @contextlib.contextmanager
 def _saving_recording(item: pytest.Item) -> Iterator[str]:
     """Yield the path for a simulation's recording, and afterwards save it as a page in the test's directory."""
-    from argosy.recording import file
-    from argosy.ui import page
+    from argosy._diagnosis.recording import file
+    from argosy._diagnosis.ui import page
 
     with tempfile.TemporaryDirectory(prefix="argosy-simulation-") as temporary:
         yield (path := f"{temporary}/recording.jsonl")

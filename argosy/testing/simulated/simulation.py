@@ -9,17 +9,17 @@ from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from typing import Any, Final, TypeVar
 
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
-from argosy.operators.declaration import Declaration
-from argosy.operators.options import OperatorOptions
-from argosy.operators.runtime import Runtime
-from argosy.operators.webhooks.handlers import Webhooks
-from argosy.simulation.core.cluster import SimulatedCluster
-from argosy.simulation.core.failures import SimulationError
-from argosy.simulation.core.settings import ClusterSettings, Hooks, PodBehavior, Shortcut
-from argosy.simulation.scenario import NodeGroup
-from argosy.tasks import background
+from argosy._base.tasks import background
+from argosy._faults.simulation.core.cluster import SimulatedCluster
+from argosy._faults.simulation.core.failures import SimulationError
+from argosy._faults.simulation.core.settings import ClusterSettings, Hooks, PodBehavior, Shortcut
+from argosy._faults.simulation.scenario import NodeGroup
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.operators.declaration import Declaration
+from argosy._sdk.operators.options import OperatorOptions
+from argosy._sdk.operators.runtime import Runtime
+from argosy._sdk.operators.webhooks.handlers import Webhooks
 from argosy.testing.failures import SimulationFailed
 from argosy.testing.simulated.loop import GuardedLoop, has_unretrieved_exception
 from argosy.testing.simulated.webhooks import InProcessWebhooks

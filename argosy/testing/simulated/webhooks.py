@@ -7,15 +7,15 @@ from urllib.parse import urlsplit
 
 import orjson
 
-from argosy.client import Client
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.operators.declaration import Declaration
-from argosy.operators.user_code import UserCode
-from argosy.operators.webhooks import configurations
-from argosy.operators.webhooks.handlers import Webhooks
-from argosy.wire.http import DialError, Request, Response
-from argosy.wire.http_pool import PooledHttpClient
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.operators.declaration import Declaration
+from argosy._sdk.operators.user_code import UserCode
+from argosy._sdk.operators.webhooks import configurations
+from argosy._sdk.operators.webhooks.handlers import Webhooks
+from argosy._wire.http import DialError, Request, Response
+from argosy._wire.http_pool import PooledHttpClient
 
 
 class InProcessWebhooks(PooledHttpClient):

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from argosy import yaml_io
-from argosy.sdk.manifests.reading import KUSTOMIZATION_FILES
+from argosy._base import yaml_io
+from argosy._sdk.manifests.reading import KUSTOMIZATION_FILES
 from argosy.testing.container.fixture import FILE_FLAGS
 from argosy.testing.fixtures import list_flag_values
 from argosy.testing.templates.inputs import Input

@@ -20,10 +20,10 @@ from typing import Any, Final
 
 import pytest
 
-from argosy.base import optional_dependencies, well_known
-from argosy.base.errors import describe_error
-from argosy.host import RealClock
-from argosy.recording.text_redaction import redact_text
+from argosy._base import optional_dependencies, well_known
+from argosy._base.errors import describe_error
+from argosy._base.host import RealClock
+from argosy._diagnosis.recording.text_redaction import redact_text
 from argosy.testing import clusters, leftovers
 from argosy.testing.clusters import Cluster, Word
 from argosy.testing.commands import run

@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 
-from argosy.host import RealRng
+from argosy._base.host import RealRng
 from argosy.testing.templates import code
 from argosy.testing.templates.inputs import digest_values
 from argosy.testing.templates.values import Describer

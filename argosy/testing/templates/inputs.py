@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
-from argosy.base import well_known
+from argosy._base import well_known
 
 _IGNORED_DIRS: Final = ("__pycache__", ".git", ".pytest_cache", ".mypy_cache", ".ruff_cache", "argosy-results")
 _INSTALLED_DIRS: Final = (sysconfig.get_path("stdlib"), os.path.join(well_known.IMPORT_ROOT, "argosy"))

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from argosy.base import well_known
-from argosy.base.errors import describe_error
+from argosy._base import well_known
+from argosy._base.errors import describe_error
 from argosy.testing.templates import commands, inputs
 from argosy.testing.templates.inputs import Input
 

@@ -6,17 +6,17 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.histogram import Histogram
 from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.wire.histogram import Histogram
 
 if TYPE_CHECKING:
+    from argosy._wire.metrics.exposition import MetricLines
     from argosy.control_plane.apiserver.access.flow.control import FlowControl
     from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
     from argosy.control_plane.apiserver.state.request import ApiRequest
     from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-    from argosy.daemon.exposition import MetricLines
 
 LATENCY_BUCKETS_S: Final = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 60.0)
 
@@ -110,7 +110,7 @@ class RequestMetrics:
         `others` counts non-resource requests by verb and code. This bypasses prometheus_client, which would need
         about 0.1 s for these thousands of lines.
         """
-        from argosy.daemon.exposition import render_family, render_histogram
+        from argosy._wire.metrics.exposition import render_family, render_histogram
 
         codes = {("apiserver", "", "", "", "", verb, "", str(code)): count for (verb, code), count in others.items()}
         labels = (*self.labels, "code")
@@ -144,7 +144,7 @@ class RequestMetrics:
 
 def object_count_metrics(resources: ResourceRegistry) -> Iterator[MetricLines]:
     """Yield the object count of each resource, under both upstream's old and new metric names."""
-    from argosy.daemon.exposition import render_family
+    from argosy._wire.metrics.exposition import render_family
 
     stored = (served for served in resources.all() if served.conversion is None and not served.kind.virtual)
     counts = {(served.group, served.plural): len(served.cache) for served in stored}
@@ -159,7 +159,7 @@ def bookmark_metrics(feeder: CacheFeeder) -> Iterator[MetricLines]:
 
     Its resource label is empty, because a single etcd watch fills the watch caches of all resources.
     """
-    from argosy.daemon.exposition import render_family
+    from argosy._wire.metrics.exposition import render_family
 
     about = "Progress notifications received from etcd"
     yield render_family(
@@ -168,7 +168,7 @@ def bookmark_metrics(feeder: CacheFeeder) -> Iterator[MetricLines]:
 
 
 def _waits(flows: FlowControl) -> MetricLines:
-    from argosy.daemon.exposition import header_lines, render_histogram
+    from argosy._wire.metrics.exposition import header_lines, render_histogram
 
     name = "apiserver_flowcontrol_request_wait_duration_seconds"
     lines = header_lines(name, "histogram", "Time that requests waited, at priority levels that have queues")
@@ -240,8 +240,8 @@ class ApiServerMetrics:
         """Yield what `render` returns in parts. Hundreds of CRDs make it too long to render in one step."""
         from prometheus_client import CollectorRegistry, generate_latest
 
+        from argosy._wire.metrics.exposition import process_metrics, render_body, render_family, render_histogram
         from argosy.control_plane.apiserver.access.metrics_text import build_collector
-        from argosy.daemon.exposition import process_metrics, render_body, render_family, render_histogram
 
         registry = CollectorRegistry()
         registry.register(build_collector(self))

@@ -12,10 +12,10 @@ from urllib.parse import parse_qsl
 
 from opentelemetry.trace import SpanKind, StatusCode
 
+from argosy._servers.daemon.tracing import Tracer
 from argosy.control_plane.apiserver.access.auth.attributes import exact_selector_value
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
-from argosy.daemon.tracing import Tracer
 
 TRUSTED_GROUPS: Final = frozenset(("system:masters", "system:monitoring"))
 

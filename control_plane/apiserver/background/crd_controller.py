@@ -17,7 +17,18 @@ from typing import Final
 
 import orjson
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.kinds.extensions.custom_resource_definition import (
+    CLEANUP_FINALIZER,
+    ESTABLISHED_CONDITION,
+    GROUP,
+    NAMES_ACCEPTED_CONDITION,
+    has_placeholder_ca_bundle,
+)
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background.crd_finalizer import CrdFinalizer
 from argosy.control_plane.apiserver.background.crd_status import CrdStatusWriter
 from argosy.control_plane.apiserver.pipeline.crd import names
@@ -31,17 +42,6 @@ from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.resources import CRD_GROUP_INDEX, ServedResource, etcd_key_prefix
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema.structural.compiled import CustomResourceSchema
-from argosy.kinds.extensions.custom_resource_definition import (
-    CLEANUP_FINALIZER,
-    ESTABLISHED_CONDITION,
-    GROUP,
-    NAMES_ACCEPTED_CONDITION,
-    has_placeholder_ca_bundle,
-)
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 INITIAL_RETRY_DELAY_S: Final = 0.2
 MAX_RETRY_DELAY_S: Final = 5.0

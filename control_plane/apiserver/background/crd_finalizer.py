@@ -11,19 +11,19 @@ import functools
 from collections.abc import Iterator
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.kinds.extensions.custom_resource_definition import CLEANUP_FINALIZER, GROUP
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background.crd_status import CrdStatusWriter
 from argosy.control_plane.apiserver.background.loopback import APISERVER_USER
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.resources import ServedResource
-from argosy.kinds.extensions.custom_resource_definition import CLEANUP_FINALIZER, GROUP
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 INITIAL_RETRY_DELAY_S: Final = 0.05
 MAX_RETRY_DELAY_S: Final = 2.0

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.kinds.extensions.custom_resource_definition import CLEANUP_FINALIZER, GROUP, TERMINATING_CONDITION
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.kinds.extensions.custom_resource_definition import CLEANUP_FINALIZER, GROUP, TERMINATING_CONDITION
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 FIELD_MANAGER: Final = "kube-apiserver"
 

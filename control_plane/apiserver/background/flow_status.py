@@ -8,15 +8,15 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.kinds.flowcontrol.flow_defaults import GROUP
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.host import Clock
-from argosy.kinds.flowcontrol.flow_defaults import GROUP
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 FLOW_SCHEMA_RESOURCE: Final = "flowschemas"
 DANGLING_CONDITION: Final = "Dangling"

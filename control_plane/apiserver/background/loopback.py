@@ -11,13 +11,13 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, User, WriteOptions
 from argosy.control_plane.apiserver.state.resources import ServedResource
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 APISERVER_USER: Final = User("system:apiserver", (MASTERS_GROUP,))
 CONCURRENT_CREATES: Final = 32

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.kinds.admission.admission_rules import GROUP
+from argosy._kube.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.pipeline.admission.policies.type_check import type_check_policy
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
-from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
 
 FIELD_MANAGER: Final = "validatingadmissionpolicy-status-controller"
 RETRY_DELAY_S: Final = 1.0

@@ -3,7 +3,7 @@ warnings.
 
 The recorder hooks into the etcd watch, the storage layer and the request pipeline only while recording is on. Objects
 are written as the bytes that etcd sent. Expensive work, such as computing patches and searching for tokens, is left
-to the reader (`argosy.recording.follower`).
+to the reader (`argosy._diagnosis.recording.follower`).
 """
 
 from __future__ import annotations
@@ -17,6 +17,14 @@ from typing import Final
 
 import orjson
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._diagnosis.recording import redaction
+from argosy._diagnosis.recording.credentials import REDACTED
+from argosy._diagnosis.recording.file_format import encode_line
+from argosy._diagnosis.recording.part import PartWriter
+from argosy._diagnosis.recording.system_users import is_system_user
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
 from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MAX_FIELD_MANAGER_LENGTH, field_manager_name
@@ -24,14 +32,6 @@ from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResul
 from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED_PREFIX
 from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.write_tags import strip_tag
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.recording import redaction
-from argosy.recording.credentials import REDACTED
-from argosy.recording.file_format import encode_line
-from argosy.recording.part import PartWriter
-from argosy.recording.system_users import is_system_user
 
 SECRETS_KEY_PREFIX: Final = f"{REGISTRY_PREFIX}secrets/"
 CATCH_UP_TIMEOUT_S: Final = 1.0
@@ -88,7 +88,7 @@ class ChangeRecorder:
 
         Return False if writing the recording is failing, and True otherwise. If etcd responds in time, the recording
         includes every write that was acknowledged before the call. This implements
-        `argosy.recording.control_socket.NotificationHandler`.
+        `argosy._diagnosis.recording.control_socket.NotificationHandler`.
         """
         with contextlib.suppress(ApiError, TimeoutError):
             await asyncio.wait_for(self._feeder.wait_until_consistent(), CATCH_UP_TIMEOUT_S)

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from argosy._diagnosis.recording import secret_values
+from argosy._diagnosis.recording.secret_history import SecretHistory
+from argosy._diagnosis.recording.secret_values import SecretValue
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
-from argosy.recording import secret_values
-from argosy.recording.secret_history import SecretHistory
-from argosy.recording.secret_values import SecretValue
 
 
 def track_secret_values(cache: ResourceCache, history_file: str, key_file: str) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.bootstrap.role_rules import (
     RBAC_GROUP,
     READ_VERBS,
@@ -14,7 +15,6 @@ from argosy.control_plane.apiserver.bootstrap.role_rules import (
     WRITE_EVENTS_RULE,
     rule,
 )
-from argosy.objects.types import JsonObject
 
 CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
     "attachdetach-controller": (

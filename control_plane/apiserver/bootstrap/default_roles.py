@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.bootstrap.role_rules import (
     RBAC_GROUP,
     READ_VERBS,
@@ -18,7 +19,6 @@ from argosy.control_plane.apiserver.bootstrap.role_rules import (
     non_resource_rule,
     rule,
 )
-from argosy.objects.types import JsonObject
 
 
 def leader_election_rules(name: str) -> tuple[JsonObject, ...]:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.bootstrap.role_rules import READ_VERBS, WRITE_EVENTS_RULE, rule
-from argosy.objects.types import JsonObject
 
 Roles = Mapping[str, tuple[JsonObject, ...]]
 """Rules by role name."""

@@ -9,16 +9,16 @@ import asyncio
 import math
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.objects import meta, times
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.identity import COMPONENT, hostname, server_id
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.host import Host
-from argosy.objects import meta, times
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-system"
 IDENTITY_LABEL: Final = "apiserver.kubernetes.io/identity"

@@ -12,16 +12,16 @@ from typing import Final
 
 import orjson
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.objects import endpoint_slice, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
-from argosy.host import Host
-from argosy.objects import endpoint_slice, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 SERVICE_NAME: Final = "kubernetes"
 NAMESPACE: Final = "default"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import storage
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.objects import storage
-from argosy.objects.types import JsonObject
 
 INITIAL_NAMESPACES: Final = ("default", "kube-system", "kube-public", "kube-node-lease")
 

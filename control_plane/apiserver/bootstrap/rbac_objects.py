@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.policy_rules import uncovered_rules
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.bootstrap import default_roles, gated_roles
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 AUTOUPDATE_ANNOTATION: Final = "rbac.authorization.kubernetes.io/autoupdate"
 BOOTSTRAP_LABELS: Final = {"kubernetes.io/bootstrapping": "rbac-defaults"}

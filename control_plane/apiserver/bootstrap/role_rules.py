@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 READ_VERBS: Final = "get list watch"
 WRITE_VERBS: Final = "create delete deletecollection patch update"

@@ -6,17 +6,17 @@ release, or after etcd has lost data. Upstream: the controllers `defaultservicec
 
 from __future__ import annotations
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.kinds.networking import service_cidr
+from argosy._kube.kinds.networking.ip_address import GROUP
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_ADDRESS_KEY_PREFIX
 from argosy.control_plane.apiserver.pipeline.allocate.services import allocation_keys
 from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
-from argosy.kinds.networking import service_cidr
-from argosy.kinds.networking.ip_address import GROUP
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 log = logs.get("apiserver.bootstrap.service_addresses")
 

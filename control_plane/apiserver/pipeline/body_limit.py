@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.objects import errors
+from argosy._kube.objects import errors
 
 MAX_BODY_BYTES: Final = 3 << 20
 

@@ -10,6 +10,10 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
+from argosy._base import stalls
+from argosy._kube.kinds.extensions.api_service import API_SERVICE
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, attributes_for_request
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.flow.control import FlowControl
@@ -24,10 +28,6 @@ from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import Virtua
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
 from argosy.control_plane.apiserver.state.storage.etcd import LATENCY_CALLBACK
 from argosy.control_plane.apiserver.types import offload
-from argosy.daemon import stalls
-from argosy.kinds.extensions.api_service import API_SERVICE
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
 
 PipelineResult = ObjectResult | ListResult | WatchResult
 VerbHandler = Callable[[HandlerContext, ApiRequest], Awaitable[PipelineResult]]

@@ -19,17 +19,17 @@ from urllib.parse import urlsplit
 
 import orjson
 
+from argosy._base.host import Clock
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import DialError, HttpClient, HttpError, HttpTimeout, Request, Response, verifying_tls_context
+from argosy._wire.renewed_tls import ReloadingTlsContext
 from argosy.control_plane.apiserver.state.service_endpoints import HostPort, ServiceResolver
 from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.decode.request_body import parse_json
-from argosy.host import Clock
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.wire.http import DialError, HttpClient, HttpError, HttpTimeout, Request, Response, verifying_tls_context
-from argosy.wire.renewed_tls import ReloadingTlsContext
 
 if TYPE_CHECKING:
-    from argosy.daemon.tracing import Tracer
+    from argosy._servers.daemon.tracing import Tracer
 
 MAX_RESPONSE_BYTES: Final = 8 << 20
 MAX_TLS_CONTEXTS: Final = 200

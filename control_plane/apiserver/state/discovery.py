@@ -12,10 +12,10 @@ from weakref import WeakKeyDictionary
 
 import orjson
 
+from argosy._kube.kinds.kind import Subresource
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.discovery import storage_version_hash
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedGroup, ServedResource
-from argosy.discovery import storage_version_hash
-from argosy.kinds.kind import Subresource
-from argosy.objects.types import JsonObject
 
 GROUP_ORDER: Final = (
     "",

@@ -8,8 +8,8 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.request import ListResult
-from argosy.objects.types import JsonObject
 
 _TYPE_FIELDS: Final = re.compile(rb'\{"apiVersion":"[^"]*","kind":"[^"]*",')
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.objects import errors
+from argosy._kube.objects import errors
 
 MIN_INT64 = -(1 << 63)
 MAX_INT64 = (1 << 63) - 1

@@ -12,11 +12,11 @@ from enum import Enum
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from argosy._kube.objects.types import FieldPath, JsonObject
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.state.storage.store import NO_ALLOCATIONS, Allocations
-from argosy.objects.types import FieldPath, JsonObject
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.audit.record import AuditRecord

@@ -1,6 +1,6 @@
 """The table of served resources: every kind in every API version, with its etcd key prefix and its watch cache.
 
-It is built from `argosy.kinds.BUILTIN_KINDS` at startup, and custom resources are added and removed at runtime.
+It is built from `argosy._kube.kinds.BUILTIN_KINDS` at startup, and custom resources are added and removed at runtime.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, Protocol
 
+from argosy._kube.kinds.kind import FieldGetter, Kind, ServedVersion, Subresource
+from argosy._kube.objects import meta
+from argosy._kube.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.versions import current as current_features
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
-from argosy.kinds.kind import FieldGetter, Kind, ServedVersion, Subresource
-from argosy.objects import meta
-from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
-from argosy.objects.types import JsonObject
-from argosy.versions import current as current_features
 
 INDEXED_FIELDS: Final = {
     ("", "pods"): ("spec.nodeName",),

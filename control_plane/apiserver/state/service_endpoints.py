@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from argosy._base.host import Rng
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.endpoint_slice import SERVICE_NAME_LABEL
+from argosy._kube.objects.names import normalize_legacy_ip
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.host import Rng
-from argosy.objects import errors, meta
-from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
-from argosy.objects.names import normalize_legacy_ip
-from argosy.objects.types import JsonObject
 
 HostPort = tuple[str, int]
 """A host and a port."""

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.clouds.template import NodeTemplate
 from argosy.control_plane.autoscaler.nodes.provider import (
     Instance,
@@ -13,7 +14,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     InstanceState,
     ProviderError,
 )
-from argosy.objects.types import JsonObject
 
 REQUEST_TIMEOUT_S: Final = 20.0
 """The timeout of one cloud API request."""

@@ -8,6 +8,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.instance_metadata import InstancePlacement, aws_provider_id
 from argosy.control_plane.autoscaler.clouds import settings, template
 from argosy.control_plane.autoscaler.clouds.api import (
     REQUEST_TIMEOUT_S,
@@ -21,9 +24,6 @@ from argosy.control_plane.autoscaler.clouds.throttle import ThrottledError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
-from argosy.host import Host
-from argosy.lookup.instance_metadata import InstancePlacement, aws_provider_id
-from argosy.objects.types import JsonObject
 
 MAX_NAMES_PER_REQUEST: Final = 50
 MAX_ACTIVITIES: Final = 500

@@ -12,6 +12,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.instance_metadata import azure_placement, azure_provider_id
 from argosy.control_plane.autoscaler.clouds import settings, template
 from argosy.control_plane.autoscaler.clouds.api import (
     REQUEST_TIMEOUT_S,
@@ -27,9 +30,6 @@ from argosy.control_plane.autoscaler.clouds.throttle import ThrottledError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
-from argosy.host import Host
-from argosy.lookup.instance_metadata import azure_placement, azure_provider_id
-from argosy.objects.types import JsonObject
 
 _LIMITS: Final = {"connection_timeout": 5, "read_timeout": REQUEST_TIMEOUT_S, "retry_total": 0}
 """SDK retries are off because they obey a throttled response's delay, which can be many minutes. `Throttle` obeys it

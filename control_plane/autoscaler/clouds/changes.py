@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from argosy._base.host import Clock
 from argosy.control_plane.autoscaler.clouds.api import LaunchFailure, LaunchHistory, Operation
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
-from argosy.host import Clock
 
 MAX_OPERATION_S: Final = 3600.0
 """An operation that has not ended after this long counts as failed."""

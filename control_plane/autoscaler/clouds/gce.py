@@ -13,7 +13,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from argosy import yaml_io
+from argosy._base import yaml_io
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.instance_metadata import gce_placement, gce_provider_id
 from argosy.control_plane.autoscaler.clouds import settings, template
 from argosy.control_plane.autoscaler.clouds.api import (
     REQUEST_TIMEOUT_S,
@@ -29,9 +32,6 @@ from argosy.control_plane.autoscaler.clouds.throttle import ThrottledError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
-from argosy.host import Host
-from argosy.lookup.instance_metadata import gce_placement, gce_provider_id
-from argosy.objects.types import JsonObject
 
 _LIMITS: Final = {"retry": None, "timeout": REQUEST_TIMEOUT_S}
 """SDK retries are off because they would go on for ten minutes. The next scan retries instead."""

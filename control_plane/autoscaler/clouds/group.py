@@ -10,7 +10,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock
 from argosy.control_plane.autoscaler.clouds.api import CloudApi, CloudGroup, OperationStatus
 from argosy.control_plane.autoscaler.clouds.changes import MAX_OPERATION_S, Change, GroupChanges
 from argosy.control_plane.autoscaler.clouds.template import NodeTemplate
@@ -26,7 +27,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     count_missing,
     describe_surplus,
 )
-from argosy.host import Clock
 
 log = logs.get("autoscaler.clouds")
 

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
+from argosy._base.host import Clock
 from argosy.control_plane.autoscaler.clouds.api import CloudApi, CloudGroup
 from argosy.control_plane.autoscaler.clouds.group import CACHE_TTL_SCANS, GroupView, ManagedGroup
 from argosy.control_plane.autoscaler.clouds.throttle import Throttle
@@ -18,7 +19,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     NodeGroup,
     ProviderError,
 )
-from argosy.host import Clock
 
 T = TypeVar("T")
 

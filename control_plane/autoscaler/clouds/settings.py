@@ -11,11 +11,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from argosy import yaml_io
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies, yaml_io
+from argosy._wire.http import parse_url
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import MAX_GROUP_SIZE
-from argosy.wire.http import parse_url
 
 
 def load_cloud_config(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]:

@@ -10,11 +10,11 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from argosy.base import booleans
+from argosy._base import booleans
+from argosy._kube.objects import durations, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.instance_metadata import InstancePlacement
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
-from argosy.lookup.instance_metadata import InstancePlacement
-from argosy.objects import durations, quantity
-from argosy.objects.types import JsonObject
 
 TAG_PREFIX: Final = "k8s.io/cluster-autoscaler/node-template/"
 MAX_PODS: Final = 110

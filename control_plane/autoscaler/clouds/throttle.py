@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from typing import Final
 
-from argosy.base.errors import describe_error
+from argosy._base.errors import describe_error
+from argosy._base.host import Clock
 from argosy.control_plane.autoscaler.clouds.api import CloudApi
 from argosy.control_plane.autoscaler.nodes.provider import ProviderError
-from argosy.host import Clock
 
 MAX_BACKOFF_SCANS: Final = 6
 MAX_RETRY_AFTER_S: Final = 3600.0

@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from argosy.client import Client
+from argosy._kube.objects import errors, meta, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.formula import Formula, FormulaError
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import (
@@ -21,8 +23,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOU
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
 from argosy.control_plane.autoscaler.registration.webhook_server import build_response, parse_request
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
-from argosy.objects import errors, meta, quantity
-from argosy.objects.types import JsonObject
 
 MAX_NAME_CHARS: Final = 63
 """The names of a ScaledObject and its HPA become label values."""

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.crd import build_crd, build_printer_column
-from argosy.objects.types import JsonObject
 
 GROUP: Final = "keda.sh"
 VERSION: Final = "v1alpha1"

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._sdk.controllers.controller import ResourceName
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.lookup.resource_names import LEASES
 from argosy.control_plane.autoscaler.event_driven.keda_crds import GROUP, VERSION
-from argosy.controller import ResourceName
-from argosy.host import Clock
-from argosy.informer import Informer
-from argosy.lookup.resource_names import LEASES
-from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339
 
 SCALED_OBJECTS: Final = ResourceName(GROUP, VERSION, "scaledobjects")
 SCALED_JOBS: Final = ResourceName(GROUP, VERSION, "scaledjobs")

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import FALSE_STRINGS
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 ConditionUpdate = tuple[str, bool | str, tuple[str, str]]
 """A condition to set, as (type, status, (reason, message))."""

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, Protocol
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 
 MANAGED_BY_LABEL: Final = "app.kubernetes.io/managed-by"
 SCALER_NAME: Final = "argosy-keda-scaler"

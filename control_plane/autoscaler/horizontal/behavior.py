@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from argosy._kube.objects import quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import Tolerances
-from argosy.objects import quantity
-from argosy.objects.types import JsonObject
 
 MAX_HISTORY_ENTRIES: Final = 4096
 """The most recommendations or scale events kept per HPA. The longest window, one hour, holds 240 at the default sync

@@ -11,7 +11,14 @@ import contextlib
 from collections import defaultdict
 from typing import ClassVar, Final, NamedTuple
 
-from argosy.base.errors import describe_error
+from argosy._base.errors import describe_error
+from argosy._kube.kinds.autoscaling.horizontal_pod_autoscaler import FIELD_BY_METRIC_TYPE
+from argosy._kube.objects import meta, quantity, selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context
+from argosy._sdk.resource import Resource
+from argosy._servers.lookup.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.adoption import TriggerMetrics, is_adopted
 from argosy.control_plane.autoscaler.horizontal.behavior import (
@@ -33,13 +40,6 @@ from argosy.control_plane.autoscaler.horizontal.status import HpaStatusBuilder, 
 from argosy.control_plane.autoscaler.horizontal.workload_scaler import WorkloadScaler
 from argosy.control_plane.autoscaler.status_writer import MAX_ATTEMPTS
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
-from argosy.controller import Context
-from argosy.kinds.autoscaling.horizontal_pod_autoscaler import FIELD_BY_METRIC_TYPE
-from argosy.lookup.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
-from argosy.objects import meta, quantity, selectors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 METRIC_TIMEOUT_S: Final = 10.0
 """The timeout for fetching one metric. A source that hangs is treated as failed."""

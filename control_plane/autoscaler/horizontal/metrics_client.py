@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from typing import Final, Protocol
 from urllib.parse import quote, urlencode
 
-from argosy.client import Client
+from argosy._base.host import Clock
+from argosy._kube.objects import durations, meta, quantity
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, PodMetric
-from argosy.host import Clock
-from argosy.objects import durations, meta, quantity
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 RESOURCE_METRICS: Final = ("metrics.k8s.io", "v1beta1", "pods")
 CUSTOM_METRICS_PATH: Final = "/apis/custom.metrics.k8s.io/v1beta2"

@@ -10,10 +10,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from argosy.objects import conditions, meta, quantity
-from argosy.objects.effective_resources import effective_resources, has_pod_level_resources
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import conditions, meta, quantity
+from argosy._kube.objects.effective_resources import effective_resources, has_pod_level_resources
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 
 NO_PODS_MESSAGE: Final = "no pods returned by selector while calculating replica count"
 MISSING_POD_USAGE_PERCENT: Final = 100

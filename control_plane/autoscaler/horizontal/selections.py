@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import LABEL_INDEX, by_labels
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.lookup.pod_lookup import select_pods
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import TargetPods
-from argosy.controller import LABEL_INDEX, by_labels
-from argosy.informer import Informer
-from argosy.lookup.pod_lookup import select_pods
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta, quantity
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import ReplicaProposal
-from argosy.objects import conditions, meta, quantity
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 SCALED_TO_ZERO: Final = "ScaledToZero"
 

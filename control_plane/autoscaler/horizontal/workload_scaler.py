@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, Controller
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.behavior import BehaviorDefaults
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient, MetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import ReadinessPeriods
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import resolve_target_resource
-from argosy.controller import Context, Controller
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 
 class WorkloadScaler(Controller[Config]):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

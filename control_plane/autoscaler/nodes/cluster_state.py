@@ -9,15 +9,15 @@ from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import gpus
 from argosy.control_plane.autoscaler.nodes.backoff import NodeGroupBackoff
 from argosy.control_plane.autoscaler.nodes.identity import NodeIndex
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceState, NodeGroup, ProviderSnapshot
 from argosy.control_plane.autoscaler.nodes.taints import is_startup_taint
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 NOT_READY_TAINTS: Final = frozenset(
     f"node.kubernetes.io/{name}" for name in ("not-ready", "disk-pressure", "network-unavailable")

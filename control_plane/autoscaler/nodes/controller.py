@@ -12,7 +12,26 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import ClassVar, Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import NODE_INDEX, Context, Controller, Loop, by_node
+from argosy._servers.lookup.resource_names import (
+    CONFIG_MAPS,
+    CSI_DRIVERS,
+    CSI_NODES,
+    CSI_STORAGE_CAPACITIES,
+    DAEMON_SETS,
+    NAMESPACES,
+    NODES,
+    PERSISTENT_VOLUME_CLAIMS,
+    PERSISTENT_VOLUMES,
+    POD_DISRUPTION_BUDGETS,
+    PODS,
+    STORAGE_CLASSES,
+    VOLUME_ATTACHMENTS,
+)
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
 from argosy.control_plane.autoscaler.nodes.cluster_state import (
@@ -52,25 +71,6 @@ from argosy.control_plane.autoscaler.nodes.up.orchestrator import ScaleUpOrchest
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.volume_claims import PvcTracker
-from argosy.controller import NODE_INDEX, Context, Controller, Loop, by_node
-from argosy.lookup.resource_names import (
-    CONFIG_MAPS,
-    CSI_DRIVERS,
-    CSI_NODES,
-    CSI_STORAGE_CAPACITIES,
-    DAEMON_SETS,
-    NAMESPACES,
-    NODES,
-    PERSISTENT_VOLUME_CLAIMS,
-    PERSISTENT_VOLUMES,
-    POD_DISRUPTION_BUDGETS,
-    PODS,
-    STORAGE_CLASSES,
-    VOLUME_ATTACHMENTS,
-)
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.nodes.controller")
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from argosy.kinds.resource_lists import is_extended_resource
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
+from argosy._kube.kinds.resource_lists import is_extended_resource
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 
 
 def most_offered(nodes: Iterable[JsonObject | None]) -> dict[str, int]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 
 GPU_RESOURCE_NAMES: Final = (
     "nvidia.com/gpu",

@@ -10,8 +10,12 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 
-from argosy.base.well_known import HOSTNAME_LABEL
-from argosy.client import Client
+from argosy._base.host import Clock
+from argosy._base.well_known import HOSTNAME_LABEL
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._servers.lookup.resource_names import NODES, PERSISTENT_VOLUMES, PODS
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import node_data
 from argosy.control_plane.autoscaler.nodes.down import drain
@@ -25,10 +29,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     count_missing,
     describe_surplus,
 )
-from argosy.host import Clock
-from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUMES, PODS
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

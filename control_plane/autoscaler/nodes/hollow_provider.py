@@ -14,6 +14,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
+from argosy._base.tasks import background
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.nodes.provider import (
     Instance,
     InstanceErrorClass,
@@ -21,8 +23,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     NodeGroup,
     ProviderError,
 )
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 
 def provider_id(instance: str) -> str:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.nodes.provider import Instance
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 
 def provider_key(provider_id: str) -> str:

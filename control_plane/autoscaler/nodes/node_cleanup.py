@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, Protocol, runtime_checkable
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.nodes.identity import node_key, provider_key
 from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, ProviderSnapshot
-from argosy.events import EventRecorder
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 log = logs.get("autoscaler.nodes.vanished")
 

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.node_affinity import selector_matches
 from argosy.control_plane.autoscaler.nodes.provider import Instance
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.types import JsonObject
-from argosy.scheduling.node_affinity import selector_matches
 
 
 def list_node_volumes(volumes: Iterable[JsonObject]) -> list[JsonObject]:

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.nodes.identity import NodeIndex, could_be, node_key
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceState, ProviderSnapshot, count_missing
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 
 @dataclass

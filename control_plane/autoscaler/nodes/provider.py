@@ -12,10 +12,10 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from enum import Enum
 from typing import Final, Protocol, runtime_checkable
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 
 MAX_GROUP_SIZE: Final = 100_000
 """The largest valid node group size. A larger number is treated as an error."""

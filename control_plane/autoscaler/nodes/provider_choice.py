@@ -6,9 +6,9 @@ import importlib
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._base.host import Host
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import MAX_GROUP_SIZE, NodeProvider
-from argosy.host import Host
 
 CLOUD_PROVIDER_MODULES: Final[dict[str, str]] = {
     "aws": "argosy.control_plane.autoscaler.clouds.aws",

@@ -9,12 +9,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
 from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, GroupState
 from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
 from argosy.control_plane.autoscaler.nodes.provider import InstanceState, ProviderError
-from argosy.events import EventRecorder
-from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.nodes.repair")
 

@@ -11,15 +11,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import numpy as np
 
-from argosy.base.well_known import HOSTNAME_LABEL
+from argosy._base.well_known import HOSTNAME_LABEL
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import node_affinity, taints
 from argosy.control_plane.scheduler.framework.columns import RowMask
 from argosy.control_plane.scheduler.framework.cycle import explain_rejections, run_filters
 from argosy.control_plane.scheduler.framework.plugins import Profile, default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import TEMPLATE_NODE_KEY, Snapshot
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import node_affinity, taints
 
 
 class ClusterSimulation:

@@ -7,15 +7,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from argosy import yaml_io
-from argosy.base.well_known import AUTOSCALER_PROBLEMS_ANNOTATION
+from argosy._base import yaml_io
+from argosy._base.well_known import AUTOSCALER_PROBLEMS_ANNOTATION
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import format_go_time, parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.nodes.backoff import BackoffEntry
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState, is_node_ready
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import format_go_time, parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 NAMESPACE: Final = "kube-system"
 LAST_UPDATED_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/last-updated"

@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import gpus
 from argosy.control_plane.autoscaler.nodes.provider import MAX_GROUP_SIZE
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 
 _UNITS: Final = {resources.CPU: 1000, resources.MEMORY: 1 << 30}
 

@@ -8,6 +8,11 @@ from typing import Final
 import orjson
 from google.protobuf.message import DecodeError
 
+from argosy._base.host import Host
+from argosy._base.pb import node_groups_pb2 as pb
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Channel, Code, Network, RpcError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import (
     Instance,
@@ -16,11 +21,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     NodeGroup,
     ProviderError,
 )
-from argosy.host import Host
-from argosy.objects.types import JsonObject
-from argosy.pb import node_groups_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Channel, Code, Network, RpcError
 
 GRPC_SERVICE_PATH: Final = "/argosy.v1.NodeGroups/"
 TIMEOUT_S: Final = 30.0

@@ -10,13 +10,13 @@ import asyncio
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Controller, Loop, ResourceName
 from argosy.control_plane.autoscaler.config import Config
-from argosy.controller import Controller, Loop, ResourceName
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.registration.unserved")
 

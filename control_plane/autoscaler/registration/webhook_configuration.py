@@ -6,11 +6,11 @@ import asyncio
 import base64
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.autoscaler.registration.crd_installer import MAX_RETRY_S, create_or_patch
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.registration.webhook_configuration")
 

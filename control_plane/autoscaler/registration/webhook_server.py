@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 import orjson
 
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.wire.server_tls import ServerContext
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.server_tls import ServerContext
 
 if TYPE_CHECKING:
     from aiohttp import web

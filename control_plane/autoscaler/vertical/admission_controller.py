@@ -10,8 +10,14 @@ import asyncio
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339_micro
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.controller import Context, Controller, Loop
+from argosy._servers.lookup.resource_names import LEASES, LIMIT_RANGES
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.registration.webhook_configuration import (
     VPA_PATH,
@@ -23,12 +29,6 @@ from argosy.control_plane.autoscaler.vertical.admission_webhook import Admission
 from argosy.control_plane.autoscaler.vertical.owners import OwnerCache
 from argosy.control_plane.autoscaler.vertical.recommender import VERTICAL_POD_AUTOSCALERS
 from argosy.control_plane.autoscaler.vertical.target_selectors import TargetSelectorCache
-from argosy.controller import Context, Controller, Loop
-from argosy.host import Clock
-from argosy.lookup.resource_names import LEASES, LIMIT_RANGES
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339_micro
 
 log = logs.get("autoscaler.vertical.admission_controller")
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.registration.webhook_server import build_response, parse_request
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.control_plane.autoscaler.vertical.owners import ControllerKey, get_target_key
@@ -15,11 +17,9 @@ from argosy.control_plane.autoscaler.vertical.pod_patch import (
 )
 from argosy.control_plane.autoscaler.vertical.target_selectors import sort_oldest_first
 from argosy.control_plane.autoscaler.vertical.vpa_validation import VPA_KIND, review_vpa
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.objects.selectors import Selector
+    from argosy._kube.objects.selectors import Selector
 
 
 class AdmissionWebhook:

@@ -10,14 +10,14 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.recommendation import (
     RESOURCES,
     format_amount,
     get_container_policy,
     parse_amount,
 )
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 CAPPED_FIELDS: Final = ("upperBound", "target", "lowerBound")
 """The fields of a container recommendation that are capped."""

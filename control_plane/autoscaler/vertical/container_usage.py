@@ -10,9 +10,9 @@ import math
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.histogram import CPU_BUCKETS, MEMORY_BUCKETS, DecayingHistogram
-from argosy.objects import quantity
-from argosy.objects.types import JsonObject
 
 MIN_SAMPLE_WEIGHT: Final = 0.1
 SAMPLES_PER_DAY: Final = 24 * 60

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.vertical.update_priority import (
     OBSERVED_CONTAINERS_ANNOTATION,
     UPDATES_ANNOTATION,
 )
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 log = logs.get("autoscaler.vertical.dry_run")
 

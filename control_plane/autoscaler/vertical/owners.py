@@ -8,7 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.client import Client
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
 from argosy.control_plane.autoscaler.vertical.target_selectors import (
     API_VERSION_BY_KIND,
@@ -16,10 +20,6 @@ from argosy.control_plane.autoscaler.vertical.target_selectors import (
     MAX_CACHE_ENTRIES,
     get_target_ref,
 )
-from argosy.host import Clock
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 MAX_OWNER_DEPTH: Final = 16
 

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.capping import REQUESTS_ONLY, cap_recommendations
 from argosy.control_plane.autoscaler.vertical.recommendation import get_container_policy, scaled_limits
 from argosy.control_plane.autoscaler.vertical.update_priority import (
     OBSERVED_CONTAINERS_ANNOTATION,
     UPDATES_ANNOTATION,
 )
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 WEBHOOK_UPDATE_MODES: Final = ("Initial", "Recreate", "InPlaceOrRecreate", "InPlace", "Auto")
 

@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.container_usage import AggregateUsage
-from argosy.objects import quantity
-from argosy.objects.types import JsonObject
 
 CPU: Final = "cpu"
 MEMORY: Final = "memory"

@@ -9,7 +9,14 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import LABEL_INDEX, Context, Controller, Loop, ResourceName, by_labels
+from argosy._servers.lookup.pod_lookup import select_pods
+from argosy._servers.lookup.resource_names import PODS
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.metrics_client import RESOURCE_METRICS
 from argosy.control_plane.autoscaler.status_writer import write_status
@@ -31,13 +38,6 @@ from argosy.control_plane.autoscaler.vertical.usage_model import (
     filter_live_pods,
     restore_checkpoint,
 )
-from argosy.controller import LABEL_INDEX, Context, Controller, Loop, ResourceName, by_labels
-from argosy.lookup.pod_lookup import select_pods
-from argosy.lookup.resource_names import PODS
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.vertical.recommender")
 

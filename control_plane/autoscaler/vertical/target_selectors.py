@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.client import Client
+from argosy._base.host import Clock
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
-from argosy.host import Clock
-from argosy.objects import meta, selectors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 CACHE_TTL_S: Final = 10.0
 MAX_CACHE_ENTRIES: Final = 10_000

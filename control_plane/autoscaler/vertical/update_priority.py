@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.resources import RESIZE_DEFERRED, RESIZE_IN_PROGRESS, RESIZE_PENDING
 from argosy.control_plane.autoscaler.vertical.recommendation import RESOURCES, parse_amount
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import RESIZE_DEFERRED, RESIZE_IN_PROGRESS, RESIZE_PENDING
 
 MIN_POD_AGE_S: Final = 12 * 3600.0
 """The age below which a pod within its recommended bounds is not updated."""

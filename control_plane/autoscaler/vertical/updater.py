@@ -8,7 +8,15 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import LABEL_INDEX, Context, Controller, Loop, by_labels
+from argosy._sdk.resource import PatchType
+from argosy._servers.lookup.pod_lookup import select_pods
+from argosy._servers.lookup.resource_names import LIMIT_RANGES, PODS
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.status_writer import write_conditions
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
@@ -38,14 +46,6 @@ from argosy.control_plane.autoscaler.vertical.update_priority import (
     should_update,
 )
 from argosy.control_plane.autoscaler.vertical.usage_model import filter_live_pods
-from argosy.controller import LABEL_INDEX, Context, Controller, Loop, by_labels
-from argosy.lookup.pod_lookup import select_pods
-from argosy.lookup.resource_names import LIMIT_RANGES, PODS
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType
 
 log = logs.get("autoscaler.vertical.updater")
 

@@ -10,15 +10,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.container_usage import (
     AggregateUsage,
     ContainerSampler,
     MemoryAggregationConfig,
 )
 from argosy.control_plane.autoscaler.vertical.histogram import DecayingHistogram
-from argosy.objects import meta, quantity
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 CHECKPOINT_VERSION: Final = "v3"
 

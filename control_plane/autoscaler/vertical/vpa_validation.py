@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._kube.objects import errors, meta, quantity
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.registration.webhook_server import build_response, parse_request
 from argosy.control_plane.autoscaler.vertical.vpa_crds import GROUP, UPDATE_MODES
-from argosy.objects import errors, meta, quantity
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 VPA_KIND: Final = "VerticalPodAutoscaler"
 _RESOLUTIONS: Final = {"cpu": (10**6, "milli CPUs"), "memory": (10**9, "bytes")}

@@ -16,16 +16,16 @@ import base64
 import ipaddress
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.certificate_requests import NODE_USER_PREFIX
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import CERTIFICATE_SIGNING_REQUESTS, ENDPOINTS, NODES
 from argosy.control_plane.controllers.access.service_account import read_optional_file
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.lookup.resource_names import CERTIFICATE_SIGNING_REQUESTS, ENDPOINTS, NODES
-from argosy.objects import conditions, meta
-from argosy.objects.certificate_requests import NODE_USER_PREFIX
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.control_plane.controllers.access.signing import CertificateRequest, Signer
@@ -80,8 +80,8 @@ class CertificateController(Controller):
 
     async def _approve(self, obj: JsonObject) -> bool:
         """Approve the CSR if it qualifies. Return False to retry later, e.g. if its node is not registered yet."""
+        from argosy._kube.objects.certificate_requests import KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER
         from argosy.control_plane.controllers.access import signing
-        from argosy.objects.certificate_requests import KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER
 
         signer = meta.spec(obj).get("signerName")
         if signer not in (KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER):
@@ -187,8 +187,8 @@ class CertificateController(Controller):
         Return None for any other CSR, which means that its certificate gets all the subject alternative names that it
         requests.
         """
+        from argosy._kube.objects.certificate_requests import KUBELET_SERVING_SIGNER
         from argosy.control_plane.controllers.access import signing
-        from argosy.objects.certificate_requests import KUBELET_SERVING_SIGNER
 
         approval = conditions.get(obj, "Approved") or {}
         if signer != KUBELET_SERVING_SIGNER or approval.get("reason") != AUTO_APPROVED_REASON:

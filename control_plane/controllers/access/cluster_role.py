@@ -8,10 +8,10 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable
 
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import CLUSTER_ROLES
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.lookup.resource_names import CLUSTER_ROLES
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
 
 AGGREGATING_INDEX = "aggregating"
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._servers.lookup.resource_names import POD_CERTIFICATE_REQUESTS
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.lookup.resource_names import POD_CERTIFICATE_REQUESTS
-from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339
 
 REQUEST_TTL_S: Final = 15 * 60.0
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import NAMESPACES
 from argosy.control_plane.controllers.access.service_account import read_optional_file
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
-from argosy.lookup.resource_names import NAMESPACES
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 CONFIG_MAP_NAME: Final = "kube-root-ca.crt"
 CONFIG_MAP_DESCRIPTION: Final = (

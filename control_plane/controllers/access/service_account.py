@@ -10,12 +10,12 @@ from __future__ import annotations
 import base64
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import NAMESPACES, SERVICE_ACCOUNTS
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.lookup.resource_names import NAMESPACES, SERVICE_ACCOUNTS
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 TOKEN_TYPE: Final = "kubernetes.io/service-account-token"  # noqa: S105  # a type's name
 NAME_ANNOTATION: Final = "kubernetes.io/service-account.name"

@@ -19,16 +19,16 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from argosy.host import Host
-from argosy.objects import certificate_requests, conditions, meta
-from argosy.objects.certificate_requests import (
+from argosy._base.host import Host
+from argosy._kube.objects import certificate_requests, conditions, meta
+from argosy._kube.objects.certificate_requests import (
     KUBELET_CLIENT_SIGNER,
     KUBELET_SERVING_SIGNER,
     NODE_USER_PREFIX,
     NODES_GROUP,
 )
-from argosy.objects.types import JsonObject
-from argosy.wire import pki
+from argosy._kube.objects.types import JsonObject
+from argosy._wire import pki
 
 API_CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client"
 SIGNERS: Final = (API_CLIENT_SIGNER, KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER)

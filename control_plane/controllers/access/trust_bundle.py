@@ -8,11 +8,11 @@ from __future__ import annotations
 import hashlib
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._servers.lookup.resource_names import CLUSTER_TRUST_BUNDLES
 from argosy.control_plane.controllers.access.service_account import read_optional_file
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.lookup.resource_names import CLUSTER_TRUST_BUNDLES
-from argosy.objects import meta
 
 SIGNER: Final = "kubernetes.io/kube-apiserver-serving"
 SIGNER_BUNDLES: Final = CLUSTER_TRUST_BUNDLES._replace(fields=f"spec.signerName={SIGNER}")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from argosy.chaos_mesh import api
+from argosy._kube.chaos_mesh import api
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.base import Controller, ResourceName
 from argosy.control_plane.controllers.chaos_mesh.resources import CRDS, RESOURCES
-from argosy.objects.types import JsonObject
 
 
 class ChaosMeshController(Controller):

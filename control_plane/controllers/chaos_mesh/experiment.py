@@ -9,21 +9,21 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.chaos_mesh import api, caveats, records, translation
-from argosy.chaos_mesh.api import TargetError
-from argosy.chaos_mesh.bindings import Bindings, is_counted, split_record_id
-from argosy.chaos_mesh.records import RUN, STOP
+from argosy._kube.chaos_mesh import api, caveats, records, translation
+from argosy._kube.chaos_mesh.api import TargetError
+from argosy._kube.chaos_mesh.bindings import Bindings, is_counted, split_record_id
+from argosy._kube.chaos_mesh.records import RUN, STOP
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import lapses
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
+from argosy._servers.lookup.service_lookup import ServiceLookup
 from argosy.control_plane.controllers.base import LABEL_INDEX, Context, by_labels
 from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
 from argosy.control_plane.controllers.chaos_mesh.external_targets import resolve_external_targets
 from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, POD_FAULTS, RETRY_S
 from argosy.control_plane.controllers.chaos_mesh.targets import select_records
-from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
-from argosy.lookup.service_lookup import ServiceLookup
-from argosy.objects import meta
-from argosy.objects.chaos import lapses
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 _EXPERIMENT_INDEX: Final = "chaos-mesh experiment"
 _POD_INDEX: Final = "recorded pod"

@@ -12,10 +12,10 @@ import socket
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.chaos_mesh import values
-from argosy.chaos_mesh.api import TargetError
-from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
-from argosy.objects.types import JsonObject
+from argosy._kube.chaos_mesh import values
+from argosy._kube.chaos_mesh.api import TargetError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
 
 RESOLVE_TIMEOUT_S: Final = 5.0
 

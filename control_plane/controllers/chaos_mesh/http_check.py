@@ -11,12 +11,12 @@ import string
 from typing import Final
 from urllib.parse import quote, unquote, urljoin, urlsplit
 
-from argosy.base.errors import describe_error
-from argosy.chaos_mesh.workflows.status_checks import parse_status_codes
-from argosy.host import Host
-from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, HttpError, Request, Response, parse_url, verifying_tls_context
+from argosy._base.errors import describe_error
+from argosy._base.host import Host
+from argosy._kube.chaos_mesh.workflows.status_checks import parse_status_codes
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
+from argosy._wire.http import HttpClient, HttpError, Request, Response, parse_url, verifying_tls_context
 
 MAX_REQUESTS: Final = 10
 _REDIRECTS_TO_GET: Final = (301, 302, 303)

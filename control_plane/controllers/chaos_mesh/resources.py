@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.chaos_mesh import api
+from argosy._kube.chaos_mesh import api
+from argosy._kube.objects.chaos import pod_faults
 from argosy.control_plane.controllers.base import ResourceName
-from argosy.objects.chaos import pod_faults
 
 RESOURCES: Final = {kind: ResourceName(api.GROUP, api.VERSION, api.plural(kind)) for kind in api.SUPPORTED_KINDS}
 EXPERIMENTS: Final = {kind: RESOURCES[kind] for kind in api.TEMPLATE_FIELDS}

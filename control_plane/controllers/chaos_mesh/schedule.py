@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from argosy.chaos_mesh import api, records
-from argosy.chaos_mesh.workflows import nodes
+from argosy._kube.chaos_mesh import api, records
+from argosy._kube.chaos_mesh.workflows import nodes
+from argosy._kube.objects import conditions, cron, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import controlled_by
 from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, by_controller
 from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
 from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, RETRY_S, SCHEDULED, SCHEDULES
-from argosy.controller import controlled_by
-from argosy.objects import conditions, cron, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 
 class ScheduleController(ChaosMeshController):

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import ClassVar, Final
 
-from argosy.chaos_mesh import api
-from argosy.chaos_mesh.workflows import status_checks
+from argosy._kube.chaos_mesh import api
+from argosy._kube.chaos_mesh.workflows import status_checks
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, SERVICES
+from argosy._servers.lookup.service_lookup import ServiceLookup
+from argosy._wire.http import HttpClient, StreamHttpClient
 from argosy.control_plane.controllers.base import Context
 from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
 from argosy.control_plane.controllers.chaos_mesh.http_check import HttpChecker
 from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, STATUS_CHECKS
-from argosy.lookup.resource_names import ENDPOINT_SLICES, SERVICES
-from argosy.lookup.service_lookup import ServiceLookup
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, StreamHttpClient
 
 _ENDINGS: Final = {
     status_checks.DURATION_EXCEEDED: ("Warning", "The duration has passed"),

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from argosy.chaos_mesh import api, records, selection
-from argosy.chaos_mesh.api import TargetError
-from argosy.host import Rng
-from argosy.informer import Informer
-from argosy.lookup.pod_lookup import select_pods
-from argosy.objects import meta, selectors
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
+from argosy._base.host import Rng
+from argosy._kube.chaos_mesh import api, records, selection
+from argosy._kube.chaos_mesh.api import TargetError
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.lookup.pod_lookup import select_pods
 
 
 def select_records(experiment: JsonObject, pods: Informer, nodes: Informer, rng: Rng) -> list[JsonObject]:

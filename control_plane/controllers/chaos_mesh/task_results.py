@@ -7,10 +7,10 @@ from typing import Final
 
 import orjson
 
-from argosy.cel.branch_conditions import evaluate
-from argosy.client import Client
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube.cel.branch_conditions import evaluate
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 
 MAX_OUTPUT_BYTES: Final = 128 << 10
 """The output is stored in the node's status, where escaping can make it several times longer."""

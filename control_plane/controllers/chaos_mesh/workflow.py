@@ -10,18 +10,24 @@ import collections
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.chaos_mesh import api, records
-from argosy.chaos_mesh.workflows import nodes, status_checks
-from argosy.chaos_mesh.workflows.nodes import ABORTED, ACCOMPLISHED, DEADLINE_EXCEEDED, with_condition, with_status
+from argosy._kube.chaos_mesh import api, records
+from argosy._kube.chaos_mesh.workflows import nodes, status_checks
+from argosy._kube.chaos_mesh.workflows.nodes import (
+    ABORTED,
+    ACCOMPLISHED,
+    DEADLINE_EXCEEDED,
+    with_condition,
+    with_status,
+)
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import PODS
 from argosy.control_plane.controllers.base import LABEL_INDEX, Context, by_labels
 from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
 from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, RESOURCES, RETRY_S, WORKFLOWS
 from argosy.control_plane.controllers.chaos_mesh.task_results import select_branches
-from argosy.lookup.resource_names import PODS
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 _KINDS: Final = {**RESOURCES, "Pod": PODS}
 _CREATION_REASONS: Final = {

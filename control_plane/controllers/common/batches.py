@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Final
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 MAX_BATCH_SIZE: Final = 64
 """The largest slow-start batch. Larger ones are no faster and delay the binding of the pods created earlier."""

@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from argosy.api_types import empty_values
-from argosy.api_types.quantities import align_quantities
+from argosy._kube.api_types import empty_values
+from argosy._kube.api_types.quantities import align_quantities
+from argosy._kube.kinds.pod.defaults import default_template
+from argosy._kube.objects import generate, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.kinds.pod.defaults import default_template
-from argosy.objects import generate, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 HASH_LABEL: Final = "controller.kubernetes.io/hash"
 """The label that holds the template hash on a StatefulSet's revisions."""

@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from typing import Final
 from weakref import WeakValueDictionary
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.controllers.common import service_pods
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MAX_PENDING: Final = 100
 """How many changes of one pod can wait. A further one replaces the last."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 
 def strip_empty_values(value: object) -> object:

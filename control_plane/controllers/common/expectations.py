@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.host import Clock
+from argosy._base.host import Clock
 
 EXPECTATIONS_TIMEOUT_S: Final = 300.0
 

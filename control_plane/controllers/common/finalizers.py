@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
+from argosy._sdk.resource import Resource
 
 
 def add_change_handler(informer: Informer, on_change: Callable[[JsonObject], None]) -> None:

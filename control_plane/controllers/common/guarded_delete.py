@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 
 
 async def delete_with_uid_check(

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.controllers.common.expectations import Expectations
 from argosy.control_plane.controllers.common.ownership import find_cached_owner
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
 
 
 class PodEventHandlers:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
 
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.errors import ApiError, not_found
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError, not_found
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
+from argosy._sdk.resource import Resource
 
 
 def find_cached_owner(owners: Informer, kind: str, obj: JsonObject) -> JsonObject | None:

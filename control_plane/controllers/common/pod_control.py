@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.resource import Resource
 from argosy.control_plane.controllers.common.expectations import Expectations
-from argosy.events import EventRecorder
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 
 class PodControl:

@@ -8,10 +8,10 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.pod_status import is_active, is_ready, phase, ready_since
-from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 DELETION_COST_ANNOTATION = "controller.kubernetes.io/pod-deletion-cost"
 _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}

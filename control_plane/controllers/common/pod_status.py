@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType, Resource
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import PatchType, Resource
 
 
 def phase(pod: JsonObject) -> str:

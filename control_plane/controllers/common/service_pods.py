@@ -10,11 +10,11 @@ from collections.abc import Callable, Iterable
 from itertools import accumulate
 from typing import NamedTuple
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.controllers.base import LABEL_INDEX, by_labels
 from argosy.control_plane.controllers.common import pod_status
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 SELECTOR_INDEX = "selector"
 

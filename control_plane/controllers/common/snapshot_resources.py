@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.controller import ResourceName
-from argosy.objects import snapshots
+from argosy._kube.objects import snapshots
+from argosy._sdk.controllers.controller import ResourceName
 
 _OWN_INFORMER: Final = "metadata.name!="
 """A field selector that matches everything, used to get a separate informer.

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
 
 
 def pod_selector(workload: JsonObject) -> selectors.Selector:

@@ -9,7 +9,12 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
+from argosy._servers.lookup.resource_names import CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     ORPHAN_INDEX,
@@ -34,11 +39,6 @@ from argosy.control_plane.controllers.common.pod_control import PodControl
 from argosy.control_plane.controllers.common.workloads import pod_selector
 from argosy.control_plane.controllers.daemonset import plan as daemon_plan
 from argosy.control_plane.controllers.daemonset import pods as daemon_pods
-from argosy.host import Clock
-from argosy.informer import Informer
-from argosy.lookup.resource_names import CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 BURST_REPLICAS: Final = 250
 """The maximum number of pods to create, and to delete, in one step of a sync."""

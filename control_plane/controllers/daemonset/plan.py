@@ -13,10 +13,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from argosy._kube.objects import intstr, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.daemonset import pods as daemon_pods
-from argosy.objects import intstr, meta
-from argosy.objects.types import JsonObject
 
 PodsByNode = Mapping[str, Sequence[JsonObject]]
 

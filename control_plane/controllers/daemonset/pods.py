@@ -9,12 +9,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.kinds.apps.daemon_set import TEMPLATE_GENERATION_ANNOTATION
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import node_affinity, taints
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.controller_revisions import REVISION_LABEL
-from argosy.kinds.apps.daemon_set import TEMPLATE_GENERATION_ANNOTATION
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import node_affinity, taints
 
 GENERATION_LABEL: Final = "pod-template-generation"
 _NO_SCHEDULE: Final = (

@@ -10,8 +10,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from argosy.base import component_pods
-from argosy.base.well_known import REVISION_ANNOTATION
+from argosy._base import component_pods
+from argosy._base.well_known import REVISION_ANNOTATION
+from argosy._kube.objects import conditions, generate, meta, selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import controlled_by
+from argosy._servers.lookup.resource_names import DEPLOYMENTS, PODS, REPLICA_SETS
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     MIN_RECONCILE_INTERVAL_S,
@@ -36,11 +41,6 @@ from argosy.control_plane.controllers.deployment import (
 )
 from argosy.control_plane.controllers.deployment import status as deployment_status
 from argosy.control_plane.controllers.deployment.replica_sets import ScaleStep
-from argosy.controller import controlled_by
-from argosy.lookup.resource_names import DEPLOYMENTS, PODS, REPLICA_SETS
-from argosy.objects import conditions, generate, meta, selectors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 
 class DeploymentController(Controller):

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment.replica_sets import (
     DESIRED_REPLICAS_ANNOTATION,
@@ -19,8 +21,6 @@ from argosy.control_plane.controllers.deployment.replica_sets import (
     total_desired_replicas,
 )
 from argosy.control_plane.controllers.deployment.strategy import is_rolling_update, surge_and_unavailable
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 def is_saturated(deployment: JsonObject, new: JsonObject | None) -> bool:

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from argosy.api_types.quantities import equal_by_value
-from argosy.base.well_known import LAST_APPLIED_ANNOTATION, REVISION_ANNOTATION
+from argosy._base.well_known import LAST_APPLIED_ANNOTATION, REVISION_ANNOTATION
+from argosy._kube.api_types.quantities import equal_by_value
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.equality import strip_empty_values
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment.strategy import surge_and_unavailable
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 HISTORY_ANNOTATION = "deployment.kubernetes.io/revision-history"
 DESIRED_REPLICAS_ANNOTATION = "deployment.kubernetes.io/desired-replicas"

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.deployment import replica_sets
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 class RollbackPlan(NamedTuple):

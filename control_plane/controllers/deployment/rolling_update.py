@@ -28,6 +28,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment.replica_sets import (
     ScaleStep,
@@ -41,8 +43,6 @@ from argosy.control_plane.controllers.deployment.strategy import (
     min_available,
     surge_and_unavailable,
 )
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 def new_set_replicas(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None) -> int:

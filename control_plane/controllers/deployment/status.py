@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment import replica_sets, strategy
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 NO_DEADLINE: Final = 2**31 - 1
 REASON_AVAILABLE: Final = "NewReplicaSetAvailable"

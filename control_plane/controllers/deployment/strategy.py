@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects import intstr, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.workloads import desired_replicas
-from argosy.objects import intstr, meta
-from argosy.objects.types import JsonObject
 
 
 def strategy_type(deployment: JsonObject) -> str:

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims
+from argosy._sdk.resource import PatchType
+from argosy._servers.lookup.resource_names import PODS, RESOURCE_CLAIM_TEMPLATES, RESOURCE_CLAIMS
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common import guarded_delete, pod_status
-from argosy.lookup.resource_names import PODS, RESOURCE_CLAIM_TEMPLATES, RESOURCE_CLAIMS
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims
-from argosy.sdk.resource import PatchType
 
 CLAIM_INDEX: Final = "resource-claims"
 """The index of pods by the ResourceClaims they use."""

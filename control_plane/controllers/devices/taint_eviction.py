@@ -11,7 +11,14 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims, taint_rules
+from argosy._kube.scheduling.devices.pools import device_id
+from argosy._kube.scheduling.taints import NO_EXECUTE
+from argosy._servers.lookup.resource_names import DEVICE_TAINT_RULES, PODS, RESOURCE_CLAIMS, RESOURCE_SLICES
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, Context, Controller
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.devices.resource_claims import CLAIM_INDEX
@@ -20,13 +27,6 @@ from argosy.control_plane.controllers.devices.taint_rule_status import (
     RuleImpact,
     eviction_condition,
 )
-from argosy.lookup.resource_names import DEVICE_TAINT_RULES, PODS, RESOURCE_CLAIMS, RESOURCE_SLICES
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims, taint_rules
-from argosy.scheduling.devices.pools import device_id
-from argosy.scheduling.taints import NO_EXECUTE
 
 POOL_INDEX: Final = "pool"
 NO_EXECUTE_POOL_INDEX: Final = "pool-with-evicting-taints"

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final, NamedTuple
 
-from argosy.objects import conditions
-from argosy.objects.types import JsonObject
-from argosy.scheduling.taints import NO_EXECUTE
+from argosy._kube.objects import conditions
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.taints import NO_EXECUTE
 
 EVICTION_IN_PROGRESS: Final = "EvictionInProgress"
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from argosy.control_plane.controllers.base import LABEL_INDEX, Context, Controller, Loop, by_labels
-from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.equality import semantically_equal
-from argosy.control_plane.controllers.common.workloads import desired_replicas
-from argosy.control_plane.controllers.disruption.scales import ScaleError, ScaleReader
-from argosy.lookup.pod_lookup import select_pods
-from argosy.lookup.resource_names import (
+from argosy._kube.objects import conditions, intstr, meta, selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.work_queue import WorkQueue, run_workers
+from argosy._servers.lookup.pod_lookup import select_pods
+from argosy._servers.lookup.resource_names import (
     DEPLOYMENTS,
     POD_DISRUPTION_BUDGETS,
     PODS,
@@ -23,11 +23,11 @@ from argosy.lookup.resource_names import (
     REPLICATION_CONTROLLERS,
     STATEFUL_SETS,
 )
-from argosy.objects import conditions, intstr, meta, selectors
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.work_queue import WorkQueue, run_workers
+from argosy.control_plane.controllers.base import LABEL_INDEX, Context, Controller, Loop, by_labels
+from argosy.control_plane.controllers.common import pod_status
+from argosy.control_plane.controllers.common.equality import semantically_equal
+from argosy.control_plane.controllers.common.workloads import desired_replicas
+from argosy.control_plane.controllers.disruption.scales import ScaleError, ScaleReader
 
 UNMANAGED_PODS_MESSAGE: Final = (
     "Pods selected by this PodDisruptionBudget (selector: {}) were found to be unmanaged. As a result, the status of "

@@ -5,12 +5,12 @@ Upstream: `getScaleController` in `pkg/controller/disruption/disruption.go`.
 
 from __future__ import annotations
 
-from argosy.client import Client
-from argosy.discovery import ApiResource, discover_all_versions, index_by_kind
-from argosy.kinds import KINDS
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
+from argosy._kube.kinds import KINDS
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.discovery import ApiResource, discover_all_versions, index_by_kind
 
 
 class ScaleError(Exception):

@@ -16,7 +16,19 @@ from collections import OrderedDict
 from dataclasses import dataclass, field
 from typing import ClassVar, Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Handler, Informer
+from argosy._sdk.discovery import (
+    ApiResource,
+    Discovery,
+    discover_all_versions,
+    index_by_kind,
+    keep_preferred_versions,
+)
+from argosy._sdk.resource import Resource
 from argosy.control_plane.controllers.base import Context, Controller, Loop
 from argosy.control_plane.controllers.common.discovery_schedule import (
     DISCOVERY_RETRY_S,
@@ -34,12 +46,6 @@ from argosy.control_plane.controllers.garbage_collection.graph import (
     blocks_owner_deletion,
     refers_to,
 )
-from argosy.discovery import ApiResource, Discovery, discover_all_versions, index_by_kind, keep_preferred_versions
-from argosy.informer import Handler, Informer
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 log = logs.get("controllers.garbage_collection.controller")
 

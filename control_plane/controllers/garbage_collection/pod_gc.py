@@ -10,16 +10,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import logs
-from argosy.base import component_pods
+from argosy._base import component_pods, logs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.taints import OUT_OF_SERVICE
+from argosy._servers.lookup.resource_names import NODES, PODS
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
-from argosy.lookup.resource_names import NODES, PODS
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.taints import OUT_OF_SERVICE
 
 log = logs.get("controllers.garbage_collection.pod_gc")
 

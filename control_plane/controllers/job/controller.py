@@ -10,7 +10,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta, selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.work_queue import WorkQueue, run_workers
+from argosy._sdk.resource import PatchType
+from argosy._servers.lookup.resource_names import JOBS, PODS
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     LABEL_INDEX,
@@ -37,13 +44,6 @@ from argosy.control_plane.controllers.job.status import (
     JobSyncState,
     omit_empty_status_fields,
 )
-from argosy.lookup.resource_names import JOBS, PODS
-from argosy.objects import conditions, meta, selectors
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType
-from argosy.work_queue import WorkQueue, run_workers
 
 DEFAULT_MANAGED_BY: Final = "kubernetes.io/job-controller"
 """The spec.managedBy value of the Jobs that this controller manages. It is the default."""

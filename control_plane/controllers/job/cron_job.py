@@ -12,16 +12,16 @@ from datetime import datetime
 from email.utils import formatdate
 from typing import Final
 
+from argosy._kube.objects import conditions, cron, meta
+from argosy._kube.objects.cron import CronError, Schedule
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import controlled_by
+from argosy._servers.lookup.resource_names import CRON_JOBS, JOBS
 from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, Controller, by_controller
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.job import pods as job_pods
-from argosy.controller import controlled_by
-from argosy.lookup.resource_names import CRON_JOBS, JOBS
-from argosy.objects import conditions, cron, meta
-from argosy.objects.cron import CronError, Schedule
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 MAX_MISSED_SCHEDULES: Final = 100
 REQUEUE_MARGIN_S: Final = 0.1

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.pod_deletion_order import sort_for_deletion
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 TRACKING_FINALIZER: Final = "batch.kubernetes.io/job-tracking"
 COMPLETION_INDEX_KEY: Final = "batch.kubernetes.io/job-completion-index"

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from argosy._kube.objects import intervals, meta
+from argosy._kube.objects.intervals import Intervals
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.job import pods as job_pods
-from argosy.objects import intervals, meta
-from argosy.objects.intervals import Intervals
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -16,13 +16,13 @@ from collections.abc import Container, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import conditions, intervals, meta
+from argosy._kube.objects.intervals import Intervals
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.control_plane.controllers.job import policy as job_policy
-from argosy.objects import conditions, intervals, meta
-from argosy.objects.intervals import Intervals
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 MAX_UNCOUNTED_PODS: Final = 500
 """The maximum number of pods counted in one step, which keeps their UIDs in the status below 20 KB."""

@@ -5,12 +5,12 @@ Upstream: `pkg/controller/ttlafterfinished`.
 
 from __future__ import annotations
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import JOBS
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
-from argosy.lookup.resource_names import JOBS
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 
 class TtlAfterFinishedController(Controller):

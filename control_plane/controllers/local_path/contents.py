@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta, names, snapshots, storage
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import NODES
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.finalizers import add_change_handler, update_finalizers
 from argosy.control_plane.controllers.common.snapshot_resources import SNAPSHOT_CONTENTS
-from argosy.lookup.resource_names import NODES
-from argosy.objects import meta, names, snapshots, storage
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 NODE_KEY_PREFIX: Final = "node:"
 LOCAL_NODE_INDEX: Final = "local-node"

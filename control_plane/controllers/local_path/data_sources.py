@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.volume_binding import is_bound_to
+from argosy._servers.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STORAGE_CLASSES
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.finalizers import add_change_handler, update_finalizers
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STORAGE_CLASSES
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import is_bound_to
 
 
 class SourceUnavailableError(Exception):

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import conditions, meta, quantity, storage
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.volume_binding import is_bound_to
+from argosy._servers.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.finalizers import add_change_handler
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES
-from argosy.objects import conditions, meta, quantity, storage
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import is_bound_to
 
 RESIZING: Final = "Resizing"
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.base import Context
 from argosy.control_plane.controllers.common.finalizers import add_change_handler
 from argosy.control_plane.controllers.common.snapshot_resources import SNAPSHOT_CONTENTS, SNAPSHOTS
@@ -10,8 +12,6 @@ from argosy.control_plane.controllers.local_path.data_sources import (
     DisabledRestoreController,
     SourceUnavailableError,
 )
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.types import JsonObject
 
 
 class LocalPathRestoreController(DataSourceController):

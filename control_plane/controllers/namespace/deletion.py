@@ -12,16 +12,16 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy import logs
-from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
+from argosy._base import logs
+from argosy._base.well_known import SKIP_DELETION_DELAY_ANNOTATION
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.discovery import ApiResource, discover
+from argosy._sdk.resource import Resource
+from argosy._servers.lookup.resource_names import NAMESPACES, PODS
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.discovery import ApiResource, discover
-from argosy.lookup.resource_names import NAMESPACES, PODS
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 log = logs.get("controllers.namespace.deletion")
 

@@ -13,17 +13,17 @@ import asyncio
 from collections.abc import Collection, Iterable
 from typing import ClassVar, Final
 
-from argosy import logs
-from argosy.api_types.quantities import equal_by_value
-from argosy.control_plane.controllers.base import Context, Controller, Loop
-from argosy.control_plane.controllers.common.discovery_schedule import (
-    DISCOVERY_RETRY_S,
-    IDLE_DISCOVERY_S,
-    DiscoverySchedule,
-)
-from argosy.discovery import ApiResource, discover
-from argosy.informer import Handler, Informer
-from argosy.lookup.resource_names import (
+from argosy._base import logs
+from argosy._kube.api_types.quantities import equal_by_value
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import quota, resources
+from argosy._kube.scheduling.devices.quota_usage import ObjectLookups
+from argosy._kube.scheduling.quota import Usage
+from argosy._sdk.controllers.informer import Handler, Informer
+from argosy._sdk.discovery import ApiResource, discover
+from argosy._servers.lookup.resource_names import (
     DEVICE_CLASSES,
     PERSISTENT_VOLUME_CLAIMS,
     PODS,
@@ -31,12 +31,12 @@ from argosy.lookup.resource_names import (
     RESOURCE_QUOTAS,
     SERVICES,
 )
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling import quota, resources
-from argosy.scheduling.devices.quota_usage import ObjectLookups
-from argosy.scheduling.quota import Usage
+from argosy.control_plane.controllers.base import Context, Controller, Loop
+from argosy.control_plane.controllers.common.discovery_schedule import (
+    DISCOVERY_RETRY_S,
+    IDLE_DISCOVERY_S,
+    DiscoverySchedule,
+)
 
 USAGE_DECREASE_DELAY_S: Final = 1.0
 MAX_DECREASE_DELAY_S: Final = 10.0

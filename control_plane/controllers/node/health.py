@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from argosy.base.well_known import ZONE_LABEL
-from argosy.host import Clock
-from argosy.objects import conditions, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling import taints
+from argosy._base.host import Clock
+from argosy._base.well_known import ZONE_LABEL
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import taints
 
 REGION_LABEL: Final = "topology.kubernetes.io/region"
 WATCHED_CONDITIONS: Final = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")

@@ -11,12 +11,12 @@ import ipaddress
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import NODES
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.lookup.resource_names import NODES
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("controllers.node.ipam")
 

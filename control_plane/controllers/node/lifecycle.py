@@ -9,16 +9,16 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import taints
+from argosy._servers.lookup.resource_names import LEASES, NODES, PODS
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, Loop, by_node
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.node import health
-from argosy.lookup.resource_names import LEASES, NODES, PODS
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling import taints
 
 log = logs.get("controllers.node.lifecycle")
 

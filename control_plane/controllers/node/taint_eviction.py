@@ -7,12 +7,12 @@ A restart or a change of leader therefore starts the count again.
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import taints
+from argosy._servers.lookup.resource_names import NODES, PODS
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
-from argosy.lookup.resource_names import NODES, PODS
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import taints
 
 
 class TaintEvictionController(Controller):

@@ -8,8 +8,17 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base import component_pods
-from argosy.chaos_mesh.api import EXPERIMENT_ANNOTATION
+from argosy._base import component_pods
+from argosy._kube.chaos_mesh.api import EXPERIMENT_ANNOTATION
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import hits, lapses, pod_faults
+from argosy._kube.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, MAX_PODS, ONE_SHOT, PENDING
+from argosy._kube.objects.chaos.pod_selection import target_selector
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.optional_informer import OptionalInformer
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
 from argosy.control_plane.controllers.base import (
     LABEL_INDEX,
     MIN_RECONCILE_INTERVAL_S,
@@ -30,15 +39,6 @@ from argosy.control_plane.controllers.pod_fault.status import (
     with_reports,
 )
 from argosy.control_plane.controllers.pod_fault.tracking import track_pods
-from argosy.lookup.optional_informer import OptionalInformer
-from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
-from argosy.objects import meta
-from argosy.objects.chaos import hits, lapses, pod_faults
-from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, MAX_PODS, ONE_SHOT, PENDING
-from argosy.objects.chaos.pod_selection import target_selector
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
-from argosy.objects.types import JsonObject
 
 POD_FAULTS: Final = ResourceName(*pod_faults.RESOURCE)
 HEAL_TIMEOUT_S: Final = 30.0

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from argosy.base.component_pods import is_component_pod
+from argosy._base.component_pods import is_component_pod
+from argosy._kube.objects import durations, meta
+from argosy._kube.objects.chaos import hits, pod_faults
+from argosy._kube.objects.chaos.pod_selection import ServiceGetter, matches, target_selector
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.delayed_pods import Delay, DelayedPods
-from argosy.objects import durations, meta
-from argosy.objects.chaos import hits, pod_faults
-from argosy.objects.chaos.pod_selection import ServiceGetter, matches, target_selector
-from argosy.objects.types import JsonObject
 
 RESTARTED: Final = "the controller manager restarted, and published the endpoint updates of that time without delay"
 

@@ -8,16 +8,16 @@ import math
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from argosy.base.component_pods import is_component_pod
-from argosy.informer import Informer
-from argosy.lookup.pod_lookup import select_pods
-from argosy.objects import meta, selectors
-from argosy.objects.chaos.pod_faults import MAX_PODS
-from argosy.objects.chaos.pod_selection import matches
-from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
-from argosy.objects.names import normalize_legacy_ip
-from argosy.objects.types import JsonObject
-from argosy.sdk.listing.cache import NAMESPACE_INDEX
+from argosy._base.component_pods import is_component_pod
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.chaos.pod_faults import MAX_PODS
+from argosy._kube.objects.chaos.pod_selection import matches
+from argosy._kube.objects.endpoint_slice import SERVICE_NAME_LABEL
+from argosy._kube.objects.names import normalize_legacy_ip
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
+from argosy._sdk.listing.cache import NAMESPACE_INDEX
+from argosy._servers.lookup.pod_lookup import select_pods
 
 
 @dataclass(frozen=True)

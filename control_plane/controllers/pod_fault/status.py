@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base import component_pods
-from argosy.objects import meta
-from argosy.objects.chaos import lapses, pod_faults
-from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, NO_PODS, PENDING, WAITING
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
+from argosy._base import component_pods
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import lapses, pod_faults
+from argosy._kube.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, NO_PODS, PENDING, WAITING
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
 
 SHARED_ADDRESS_WARNING: Final = (
     "a peer in kube-system uses its host's address, so traffic with the other processes there is affected too; "

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos.pod_faults import APPLIED, MAX_PODS, PEER
+from argosy._kube.objects.chaos.pod_selection import peer_selectors, target_selector
+from argosy._kube.objects.sandbox_addresses import read_addresses
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.pod_fault.selection import Selection
 from argosy.control_plane.controllers.pod_fault.status import entry_of, reports_of
-from argosy.objects import meta
-from argosy.objects.chaos.pod_faults import APPLIED, MAX_PODS, PEER
-from argosy.objects.chaos.pod_selection import peer_selectors, target_selector
-from argosy.objects.sandbox_addresses import read_addresses
-from argosy.objects.types import JsonObject
 
 
 def track_pods(selection: Selection, fault: JsonObject, targets: Sequence[JsonObject]) -> JsonObject:

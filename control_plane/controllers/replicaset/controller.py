@@ -9,7 +9,10 @@ from collections.abc import Collection, Sequence
 from itertools import chain
 from typing import ClassVar, Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import PODS, REPLICA_SETS, REPLICATION_CONTROLLERS
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     MIN_RECONCILE_INTERVAL_S,
@@ -31,9 +34,6 @@ from argosy.control_plane.controllers.common.pod_deletion_order import sort_for_
 from argosy.control_plane.controllers.common.workloads import desired_replicas, pod_selector
 from argosy.control_plane.controllers.replicaset.pod_groups import PodGroupIndex, representative_pod
 from argosy.control_plane.controllers.replicaset.pods import compute_status, new_pod
-from argosy.lookup.resource_names import PODS, REPLICA_SETS, REPLICATION_CONTROLLERS
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 BURST_REPLICAS: Final = 500
 """The maximum number of pods to create or delete in one sync."""

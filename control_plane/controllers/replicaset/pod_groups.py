@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Hashable
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.controllers.common import pod_status
-from argosy.informer import Informer
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 
 class EquivalentPods:

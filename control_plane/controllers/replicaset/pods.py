@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from argosy._kube.objects import conditions, meta, selectors
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.workloads import desired_replicas
-from argosy.objects import conditions, meta, selectors
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 PodWithCount = tuple[JsonObject, int]
 """A representative pod and the size of its group."""

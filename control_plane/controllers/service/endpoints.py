@@ -11,17 +11,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.base.well_known import HEADLESS_LABEL
+from argosy._base.well_known import HEADLESS_LABEL
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import ENDPOINTS, PODS, SERVICES
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, Context, Controller
 from argosy.control_plane.controllers.common import pod_status, service_pods
 from argosy.control_plane.controllers.common.delayed_pods import DelayedPods
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker, with_trigger_time
-from argosy.lookup.resource_names import ENDPOINTS, PODS, SERVICES
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 MAX_ADDRESSES: Final = 1000
 WRITE_DELAY_PER_POD_S: Final = 0.002

@@ -9,20 +9,20 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import partial
 
-from argosy import versions
-from argosy.base.component_pods import is_component_pod
-from argosy.base.well_known import HEADLESS_LABEL, ZONE_LABEL
+from argosy._base.component_pods import is_component_pod
+from argosy._base.well_known import HEADLESS_LABEL, ZONE_LABEL
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL, service_key
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.work_queue import WorkQueue
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status, service_pods
 from argosy.control_plane.controllers.common.delayed_pods import DelayedPods
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import slice_plan, topology
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker, with_trigger_time
-from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL, service_key
-from argosy.objects.types import JsonObject
-from argosy.work_queue import WorkQueue
 
 MANAGED_BY_VALUE = "endpointslice-controller.k8s.io"
 SAME_ZONE_DISTRIBUTIONS = ("PreferSameZone", "PreferClose")

@@ -12,17 +12,17 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL, TRIGGER_TIME_ANNOTATION
+from argosy._kube.objects.names import normalize_legacy_ip
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common import service_pods
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import slice_plan
 from argosy.control_plane.controllers.service.endpointslice import STALE_CACHE_RETRY_S, index_by_owner, owner_keys
-from argosy.lookup.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL, TRIGGER_TIME_ANNOTATION
-from argosy.objects.names import normalize_legacy_ip
-from argosy.objects.types import JsonObject
 
 MANAGED_BY_VALUE: Final = "endpointslicemirroring-controller.k8s.io"
 SKIP_MIRROR_LABEL: Final = "endpointslice.kubernetes.io/skip-mirror"

@@ -2,8 +2,8 @@
 
 This is upstream's service controller (`staging/src/k8s.io/cloud-provider/controllers/service/controller.go`) with the
 LAN in place of a cloud; the finalizer, status, events and node exclusion are the same. As in MetalLB's layer 2 mode,
-one node announces an address at a time. A node that stops renewing its Lease (`argosy.objects.load_balancer`) loses
-its addresses. Another node is elected when that Lease expires, or as soon as the old node reports that it has
+one node announces an address at a time. A node that stops renewing its Lease (`argosy._kube.objects.load_balancer`)
+loses its addresses. Another node is elected when that Lease expires, or as soon as the old node reports that it has
 released them.
 
 When disabled, the controller releases its own Services and leaves all others alone, so that a cloud controller can
@@ -21,23 +21,23 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base import booleans
-from argosy.base.ip_families import canonical_host, first_in_family, ip_family
-from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.common import service_pods
-from argosy.lookup.resource_names import DEPLOYMENTS, ENDPOINT_SLICES, LEASES, NODES, SERVICES
-from argosy.objects import conditions, load_balancer, meta
-from argosy.objects.endpoint_slice import index_by_service
-from argosy.objects.errors import ApiError
-from argosy.objects.load_balancer import (
+from argosy._base import booleans
+from argosy._base.ip_families import canonical_host, first_in_family, ip_family
+from argosy._kube.objects import conditions, load_balancer, meta
+from argosy._kube.objects.endpoint_slice import index_by_service
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.load_balancer import (
     ANNOUNCED_CONDITION,
     ASSIGNED_NODE_ANNOTATION,
     CLEANUP_FINALIZER,
     EXCLUDE_NODE_LABEL,
     LEASE_NAMESPACE,
 )
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import DEPLOYMENTS, ENDPOINT_SLICES, LEASES, NODES, SERVICES
+from argosy.control_plane.controllers.base import Context, Controller
+from argosy.control_plane.controllers.common import service_pods
 
 ADDRESS_INDEX: Final = "balancer-address"
 BALANCER_INDEX: Final = "balancer-node"

@@ -8,14 +8,14 @@ from __future__ import annotations
 import ipaddress
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.kinds.networking import ip_address
+from argosy._kube.kinds.networking.service_cidr import get_cidrs
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import IP_ADDRESSES, SERVICE_CIDRS
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.kinds.networking import ip_address
-from argosy.kinds.networking.service_cidr import get_cidrs
-from argosy.lookup.resource_names import IP_ADDRESSES, SERVICE_CIDRS
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 FINALIZER: Final = "networking.k8s.io/service-cidr-finalizer"
 DELETION_GRACE_S: Final = 10.0

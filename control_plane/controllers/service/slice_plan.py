@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.service_pods import EndpointPort
-from argosy.objects.types import JsonObject
 
 EndpointPorts = tuple[EndpointPort, ...]
 DesiredEndpoints = Mapping[EndpointPorts, Mapping[str, JsonObject]]

@@ -14,10 +14,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.well_known import ZONE_LABEL
+from argosy._base.well_known import ZONE_LABEL
+from argosy._kube.objects import conditions, meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.service.slice_plan import DesiredEndpoints, SlicePlan, target_uid
-from argosy.objects import conditions, meta, quantity
-from argosy.objects.types import JsonObject
 
 TOPOLOGY_MODE_ANNOTATION: Final = "service.kubernetes.io/topology-mode"
 DEPRECATED_HINTS_ANNOTATION: Final = "service.kubernetes.io/topology-aware-hints"

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from argosy.objects import conditions, meta
-from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
+from argosy._kube.objects.types import JsonObject
 
 
 def _ready_transition_time(pod: JsonObject) -> str:

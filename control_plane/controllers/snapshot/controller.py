@@ -9,17 +9,17 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.volume_binding import is_bound_to
+from argosy._servers.lookup.resource_names import LEASES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.common.finalizers import add_change_handler, update_finalizers
 from argosy.control_plane.controllers.common.snapshot_resources import SNAPSHOT_CLASSES, SNAPSHOT_CONTENTS, SNAPSHOTS
 from argosy.control_plane.controllers.snapshot import rules
 from argosy.control_plane.controllers.snapshot.rules import SnapshotError
-from argosy.lookup.resource_names import LEASES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import is_bound_to
 
 UPSTREAM_LEASES: Final = LEASES._replace(fields="metadata.name=snapshot-controller-leader")
 SNAPSHOT_KEY_PREFIX: Final = "snapshot:"

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.objects import snapshots, storage
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import snapshots, storage
+from argosy._kube.objects.types import JsonObject
 
 _APPROVED: Final = {"api-approved.kubernetes.io": "https://github.com/kubernetes-csi/external-snapshotter/pull/814"}
 _TEXT: Final = {"type": "string"}

@@ -9,9 +9,9 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.objects import meta, names, quantity, snapshots, storage
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta, names, quantity, snapshots, storage
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 
 _SECRET: Final = "csi.storage.k8s.io/snapshotter-secret-"  # noqa: S105  # the name of a parameter
 _DELETION_SECRET_PREFIX: Final = "snapshot.storage.kubernetes.io/deletion-secret-"  # noqa: S105

@@ -7,6 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import CONTROLLER_REVISIONS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     ORPHAN_INDEX,
@@ -29,10 +33,6 @@ from argosy.control_plane.controllers.common.workloads import pod_selector
 from argosy.control_plane.controllers.statefulset import plan as stateful_plan
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
 from argosy.control_plane.controllers.statefulset.plan import PodAction, PodStep, Revisions
-from argosy.lookup.resource_names import CONTROLLER_REVISIONS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 
 class StatefulSetController(Controller):

@@ -11,13 +11,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import intstr, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.controller_revisions import apply_revision
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
-from argosy.objects import intstr, meta
-from argosy.objects.types import JsonObject
 
 PvcGetter = Callable[[str], JsonObject | None]
 """A function that looks up a PVC by name in the StatefulSet's namespace."""

@@ -9,11 +9,11 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.controller_revisions import REVISION_LABEL
 from argosy.control_plane.controllers.common.workloads import desired_replicas
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 POD_NAME_LABEL: Final = "statefulset.kubernetes.io/pod-name"
 INDEX_LABEL: Final = "apps.kubernetes.io/pod-index"

@@ -10,15 +10,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from argosy import discovery
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError, shorten
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk import discovery
+from argosy._sdk.resource import Resource
+from argosy._servers.lookup.resource_names import STORAGE_VERSION_MIGRATIONS
 from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, Context, Controller, ResourceName
 from argosy.control_plane.controllers.storage_migration import crd_status
-from argosy.lookup.resource_names import STORAGE_VERSION_MIGRATIONS
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError, shorten
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 CRDS: Final = ResourceName("apiextensions.k8s.io", "v1", "customresourcedefinitions")
 RESOURCE_INDEX: Final = "resource"

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 
 MIGRATING: Final = "StorageMigrating"
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.informer import Informer
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 
 CLASS_INDEX: Final = "storage-class"
 CLAIM_REF_INDEX: Final = "kept-for-claim"

@@ -18,13 +18,13 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy import logs
-from argosy.control_plane.controllers.base import Context, Controller, ResourceName
-from argosy.control_plane.controllers.volume import attachments
-from argosy.control_plane.controllers.volume.attach_metrics import AttachMetrics
-from argosy.control_plane.controllers.volume.attachments import AttachmentIndex, DesiredVolume
-from argosy.daemon.exposition import MetricLines
-from argosy.lookup.resource_names import (
+from argosy._base import logs
+from argosy._kube.objects import conditions, meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.taints import OUT_OF_SERVICE
+from argosy._sdk.controllers.work_queue import WorkQueue
+from argosy._servers.lookup.resource_names import (
     CSI_DRIVERS,
     NODES,
     PERSISTENT_VOLUME_CLAIMS,
@@ -32,11 +32,11 @@ from argosy.lookup.resource_names import (
     PODS,
     VOLUME_ATTACHMENTS,
 )
-from argosy.objects import conditions, meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling.taints import OUT_OF_SERVICE
-from argosy.work_queue import WorkQueue
+from argosy._wire.metrics.exposition import MetricLines
+from argosy.control_plane.controllers.base import Context, Controller, ResourceName
+from argosy.control_plane.controllers.volume import attachments
+from argosy.control_plane.controllers.volume.attach_metrics import AttachMetrics
+from argosy.control_plane.controllers.volume.attachments import AttachmentIndex, DesiredVolume
 
 log = logs.get("controllers.volume.attach_detach")
 

@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._kube.objects import meta, storage
+from argosy._sdk.controllers.informer import Informer
+from argosy._wire.metrics.exposition import MetricLines, render_family, render_histogram
+from argosy._wire.metrics.histogram import Histogram
 from argosy.control_plane.controllers.volume.attachments import AttachmentIndex, driver_from_unique_name
-from argosy.daemon.exposition import MetricLines, render_family, render_histogram
-from argosy.informer import Informer
-from argosy.objects import meta, storage
-from argosy.wire.histogram import Histogram
 
 DURATION_BUCKETS_S: Final = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
 

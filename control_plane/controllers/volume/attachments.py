@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
-from argosy.informer import Informer
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
 
 ON_NODE_INDEX: Final = "storage-on-node"
 VOLUME_INDEX: Final = "volume"

@@ -11,22 +11,22 @@ import contextlib
 from collections.abc import Iterator
 from typing import Final
 
-from argosy import logs
-from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.volume import assume_cache, binder_metrics
-from argosy.daemon.exposition import MetricLines
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES
-from argosy.objects import meta, quantity, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import (
+from argosy._base import logs
+from argosy._kube.objects import meta, quantity, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.volume_binding import (
     claim_reference,
     find_matching_volume,
     is_bound_to,
     mismatch_reason,
     with_claim_ref,
 )
+from argosy._servers.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES
+from argosy._wire.metrics.exposition import MetricLines
+from argosy.control_plane.controllers.base import Context, Controller
+from argosy.control_plane.controllers.volume import assume_cache, binder_metrics
 
 log = logs.get("controllers.volume.binder")
 

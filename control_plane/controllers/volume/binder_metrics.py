@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from argosy.daemon.exposition import MetricLines, render_family
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import attributes_class_name
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.volume_binding import attributes_class_name
+from argosy._wire.metrics.exposition import MetricLines, render_family
 
 _PLUGINS = {"hostPath": "kubernetes.io/host-path", "local": "kubernetes.io/local-volume", "nfs": "kubernetes.io/nfs"}
 

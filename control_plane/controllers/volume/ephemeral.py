@@ -5,12 +5,12 @@ The pod owns the PVC, so the garbage collector deletes it with the pod. Upstream
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 
 def build_ephemeral_pvc(pod: JsonObject, volume: JsonObject) -> JsonObject:

@@ -6,10 +6,10 @@ driver's resizer and then the kubelet do the expansion.
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
 
 
 class VolumeExpander(Controller):

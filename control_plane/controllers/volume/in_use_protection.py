@@ -9,14 +9,20 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy import logs, versions
+from argosy._base import logs
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import (
+    PERSISTENT_VOLUME_CLAIMS,
+    PERSISTENT_VOLUMES,
+    PODS,
+    VOLUME_ATTRIBUTES_CLASSES,
+)
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, VOLUME_ATTRIBUTES_CLASSES
-from argosy.objects import conditions, meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 log = logs.get("controllers.volume.in_use_protection")
 

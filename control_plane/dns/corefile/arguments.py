@@ -9,11 +9,11 @@ import ipaddress
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy._kube.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy._kube.objects import durations
 from argosy.control_plane.dns import names
 from argosy.control_plane.dns.corefile.syntax import CorefileError, Directive
 from argosy.control_plane.dns.wire import RCODES
-from argosy.objects import durations
 
 Zones = tuple[str, ...]
 """DNS zone names, in lowercase and without the trailing dot. The root zone is the empty string."""

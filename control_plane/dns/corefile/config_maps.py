@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.dns.corefile.syntax import FOLDER, MAIN
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-system"
 MAIN_CONFIG_MAP: Final = "coredns"

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from argosy._base.host import Host
 from argosy.control_plane.dns.coredns_metrics import DnsMetrics
 from argosy.control_plane.dns.corefile.arguments import Zones
 from argosy.control_plane.dns.corefile.syntax import Directive
@@ -16,7 +17,6 @@ from argosy.control_plane.dns.exchange import QueryContext
 from argosy.control_plane.dns.upstream import UpstreamClient, UpstreamServer
 from argosy.control_plane.dns.wire import Question
 from argosy.control_plane.dns.zone import ClusterZone
-from argosy.host import Host
 
 Handler = Callable[[QueryContext, Question], Awaitable[bytes]]
 """A plugin's query handler. It takes the query's context and question, and returns the response in wire format.

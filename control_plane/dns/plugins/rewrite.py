@@ -12,7 +12,7 @@ from typing import Final
 
 import dns.name
 
-from argosy.cel.patterns import Pattern
+from argosy._kube.cel.patterns import Pattern
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive

@@ -15,7 +15,7 @@ from dns.rdataclass import RdataClass
 from dns.rdtypes.ANY.CNAME import CNAME
 from dns.tokenizer import Tokenizer
 
-from argosy.cel.patterns import Pattern
+from argosy._kube.cel.patterns import Pattern
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
-from argosy.base.booleans import FALSE_STRINGS, TRUE_STRINGS
+from argosy._base.booleans import FALSE_STRINGS, TRUE_STRINGS
 from argosy.control_plane.ingress.secret_files import SecretFile
 
 ANNOTATION_PREFIX: Final = "nginx.ingress.kubernetes.io/"

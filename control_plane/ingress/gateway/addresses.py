@@ -9,9 +9,9 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway.problems import Problem
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 class AddressPool:

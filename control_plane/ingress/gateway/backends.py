@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.backends import ready_addresses
 from argosy.control_plane.ingress.gateway import references
 from argosy.control_plane.ingress.gateway.problems import Problem, ProblemError
 from argosy.control_plane.ingress.gateway.references import ClusterView
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 _HTTP2: Final = ("kubernetes.io/h2c", "grpc", "h2c", "http2")
 _TLS_ONLY: Final = ("kubernetes.io/wss", "https", "wss")

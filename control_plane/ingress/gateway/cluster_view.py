@@ -12,16 +12,16 @@ import hashlib
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import index_by_service
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import InformerFactory
 from argosy.control_plane.ingress.backends import SERVICE_INDEX
 from argosy.control_plane.ingress.gateway.names import GROUP, PLURAL_BY_KIND, storage_version
 from argosy.control_plane.ingress.secret_files import SECRET_FIELD_SELECTOR, SecretFile
-from argosy.informer import InformerFactory
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import index_by_service
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("ingress.gateway.watched")
 

@@ -7,8 +7,14 @@ import ssl
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from argosy import logs
-from argosy.client import Client
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import InformerFactory
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.gateway import nginx as writing
 from argosy.control_plane.ingress.gateway import plan, statuses
@@ -20,12 +26,6 @@ from argosy.control_plane.ingress.gateway.statuses import DesiredStatus
 from argosy.control_plane.ingress.nginx_config import NO_EXTRA_CONFIG, ExtraConfig
 from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess
 from argosy.control_plane.ingress.rejections import find_rejected_objects
-from argosy.host import Host
-from argosy.informer import InformerFactory
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 log = logs.get("ingress.gateway.controller")
 

@@ -9,11 +9,11 @@ from typing import Final, NamedTuple
 from urllib.parse import quote as percent_encode
 from urllib.parse import unquote
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway.backends import Backend
 from argosy.control_plane.ingress.gateway.matches import header_variable
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, ProblemError
 from argosy.control_plane.ingress.nginx_text import MAX_TOKEN_BYTES, escape_dollars, quote
-from argosy.objects.types import JsonObject
 
 _TOKEN: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,200}")
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway import references
 from argosy.control_plane.ingress.gateway.names import GROUP
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, Problem, ProblemError
 from argosy.control_plane.ingress.gateway.references import ClusterView
 from argosy.control_plane.ingress.gateway.routes import Route
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 ROUTE_KINDS_BY_PROTOCOL: Final = {
     "HTTP": ("HTTPRoute", "GRPCRoute"),

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 from urllib.parse import unquote_to_bytes
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress import path_expressions
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, ProblemError
 from argosy.control_plane.ingress.nginx_text import MAX_TOKEN_BYTES
-from argosy.objects.types import JsonObject
 
 _HEADER: Final = re.compile(r"[A-Za-z0-9_-]+")
 _ANY_CASE: Final = "(?i)"

@@ -10,6 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway import addresses, hostnames, listeners, references, routes
 from argosy.control_plane.ingress.gateway.addresses import AddressPool
 from argosy.control_plane.ingress.gateway.backends import BackendResolver, BackendTlsPolicy
@@ -18,8 +20,6 @@ from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME, GROUP, R
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, Problem, ProblemError
 from argosy.control_plane.ingress.gateway.references import ClusterView, age_sort_key
 from argosy.control_plane.ingress.gateway.routes import Route
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, Protocol
 
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress import secret_files
 from argosy.control_plane.ingress.gateway.names import GROUP
 from argosy.control_plane.ingress.gateway.problems import ProblemError
 from argosy.control_plane.ingress.secret_files import CA_FILE, CERTIFICATE_FILE, SecretFile
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
 
 REF_NOT_PERMITTED_REASON: Final = "RefNotPermitted"
 INVALID_CA_REF_REASON: Final = "InvalidCACertificateRef"

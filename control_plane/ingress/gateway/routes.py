@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import durations, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway import filters, matches
 from argosy.control_plane.ingress.gateway.backends import Backend, BackendResolver, BackendTlsPolicy
 from argosy.control_plane.ingress.gateway.filters import RouteFilters
 from argosy.control_plane.ingress.gateway.matches import RouteMatch
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, Problem, ProblemError
-from argosy.objects import durations, meta
-from argosy.objects.types import JsonObject
 
 _KNOWN: Final = ("name", "matches", "filters", "backendRefs", "timeouts")
 """The supported fields of a rule. The CRDs of the experimental channel have more."""

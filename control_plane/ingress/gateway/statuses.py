@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from argosy._kube.kinds.networking.ingress_ownership import FIELD_MANAGER
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway import listeners
 from argosy.control_plane.ingress.gateway.listeners import Listener
 from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME, GROUP
 from argosy.control_plane.ingress.gateway.plan import DataPlaneInfo, Gateway, GatewayPlan, ListenerSet
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, Problem
 from argosy.control_plane.ingress.gateway.routes import Route
-from argosy.kinds.networking.ingress_ownership import FIELD_MANAGER
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 SUPPORTED_FEATURES: Final = (
     "BackendTLSPolicy", "GRPCRoute", "GRPCRouteNamedRouteRule", "Gateway", "GatewayAddressEmpty",

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from argosy._wire.prometheus import SeriesSignature
 from argosy.control_plane.metrics.adapter.resources import ResourceMapper, qualified_name, singular_name
 from argosy.control_plane.metrics.adapter.rules import AdapterRules, Rule, RuleError
-from argosy.wire.prometheus import SeriesSignature
 
 
 @dataclass(frozen=True)

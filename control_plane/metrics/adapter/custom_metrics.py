@@ -9,18 +9,19 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from argosy import discovery, logs
-from argosy.client import Client
-from argosy.control_plane.aggregated.calls import ApiResource
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects import errors, meta, quantity
+from argosy._kube.objects.selectors import Operator, Selector
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk import discovery
+from argosy._sdk.aggregated.calls import ApiResource
+from argosy._sdk.client import Client
+from argosy._wire.prometheus import PrometheusClient, PrometheusError, Sample, SeriesSignature
 from argosy.control_plane.metrics.adapter.catalog import MetricCatalog, MetricSource, build_catalog
 from argosy.control_plane.metrics.adapter.resources import ResourceMapper, qualified_name
 from argosy.control_plane.metrics.adapter.rules import AdapterRules
-from argosy.host import Clock
-from argosy.objects import errors, meta, quantity
-from argosy.objects.selectors import Operator, Selector
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.wire.prometheus import PrometheusClient, PrometheusError, Sample, SeriesSignature
 
 log = logs.get("metrics.adapter.custom_metrics")
 

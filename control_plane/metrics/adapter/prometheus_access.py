@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from argosy.wire.http import verifying_tls_context
-from argosy.wire.prometheus import HttpCredentials
+from argosy._wire.http import verifying_tls_context
+from argosy._wire.prometheus import HttpCredentials
 
 
 def load_credentials(

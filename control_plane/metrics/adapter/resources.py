@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from argosy.discovery import ApiResource
-from argosy.kinds import KINDS
+from argosy._kube.kinds import KINDS
+from argosy._sdk.discovery import ApiResource
 
 
 def qualified_name(resource: ApiResource) -> str:

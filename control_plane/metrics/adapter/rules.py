@@ -18,8 +18,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
-from argosy.cel.patterns import Pattern, PatternError, compile_pattern
-from argosy.objects.types import JsonObject
+from argosy._kube.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy._kube.objects.types import JsonObject
 
 MAX_RULES: Final = 1000
 _TYPE_NAMES: Final = {str: "a string", list: "a list", dict: "an object", bool: "true or false"}

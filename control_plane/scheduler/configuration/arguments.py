@@ -6,17 +6,17 @@ from collections.abc import Callable, Hashable, Iterable, Mapping
 from itertools import pairwise
 from typing import Final
 
-from argosy.config_file.documents import FieldPath
-from argosy.config_file.schema import ValidationReport, validate_value
+from argosy._base.config_file.documents import FieldPath
+from argosy._base.config_file.schema import ValidationReport, validate_value
+from argosy._kube.kinds.pod.affinity_validation import validate_node_selector
+from argosy._kube.objects.durations import parse_go_duration
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 from argosy.control_plane.scheduler.configuration.fields import PLUGIN_ARGUMENT_SCHEMAS
 from argosy.control_plane.scheduler.configuration.plugin_sets import unknown_plugin_message
 from argosy.control_plane.scheduler.framework.plugins import PLUGINS
 from argosy.control_plane.scheduler.framework.plugins.allocation import REQUESTED_TO_CAPACITY_RATIO
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import FILTER_TIMEOUT_S
-from argosy.kinds.pod.affinity_validation import validate_node_selector
-from argosy.objects.durations import parse_go_duration
-from argosy.objects.types import JsonObject
-from argosy.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 
 
 def read_plugin_config(findings: ValidationReport, path: FieldPath, raw: list[JsonObject]) -> dict[str, JsonObject]:

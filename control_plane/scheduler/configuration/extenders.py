@@ -7,12 +7,12 @@ import ssl
 import tempfile
 from typing import Final
 
-from argosy.config_file.documents import FieldPath, read_text
-from argosy.config_file.schema import ValidationReport
+from argosy._base.config_file.documents import FieldPath, read_text
+from argosy._base.config_file.schema import ValidationReport
+from argosy._kube.objects import durations
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import insecure_tls_context, parse_url, verifying_tls_context
 from argosy.control_plane.scheduler.configuration.settings import ExtenderSettings
-from argosy.objects import durations
-from argosy.objects.types import JsonObject
-from argosy.wire.http import insecure_tls_context, parse_url, verifying_tls_context
 
 _PATH: Final = ("extenders",)
 

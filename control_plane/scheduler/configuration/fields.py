@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from argosy.config_file.schema import (
+from argosy._base.config_file.schema import (
     AnyType,
     BooleanType,
     Field,
@@ -19,16 +19,16 @@ from argosy.config_file.schema import (
     SchemaType,
     StringType,
 )
+from argosy._kube.kinds.resource_lists import is_extended_resource
+from argosy._kube.objects import durations, names
+from argosy._kube.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
+from argosy._wire.http import parse_url
 from argosy.control_plane.scheduler.framework.plugins.allocation import (
     LEAST_ALLOCATED,
     MAX_SHAPE_SCORE,
     MOST_ALLOCATED,
     REQUESTED_TO_CAPACITY_RATIO,
 )
-from argosy.kinds.resource_lists import is_extended_resource
-from argosy.objects import durations, names
-from argosy.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
-from argosy.wire.http import parse_url
 
 API_VERSION: Final = "kubescheduler.config.k8s.io/v1"
 KIND: Final = "KubeSchedulerConfiguration"

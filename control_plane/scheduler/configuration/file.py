@@ -8,17 +8,17 @@ import json
 from dataclasses import replace
 from typing import Final
 
-from argosy.config_file.documents import ConfigFileError, FieldPath, display_name, parse_documents, read_text
-from argosy.config_file.schema import ValidationReport, validate_value
+from argosy._base.config_file.documents import ConfigFileError, FieldPath, display_name, parse_documents, read_text
+from argosy._base.config_file.schema import ValidationReport, validate_value
+from argosy._kube.objects import durations
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.election import LeaseConfig
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.configuration import arguments, extenders, plugin_sets
 from argosy.control_plane.scheduler.configuration.fields import CONFIGURATION_SCHEMA, KIND, NO_EFFECT_MESSAGE
 from argosy.control_plane.scheduler.configuration.settings import SchedulerSettings
 from argosy.control_plane.scheduler.framework.plugins import ProfileSettings
 from argosy.control_plane.scheduler.framework.pod_info import DEFAULT_SCHEDULER
-from argosy.election import LeaseConfig
-from argosy.objects import durations
-from argosy.objects.types import JsonObject
 
 _TUNING: Final = ("parallelism", "enableProfiling", "enableContentionProfiling", "clientConnection")
 """Fields with no effect here, which tune kube-scheduler's goroutines, Go profiler and API client."""

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.config_file.documents import FieldPath
-from argosy.config_file.schema import ValidationReport, suggest_name
+from argosy._base.config_file.documents import FieldPath
+from argosy._base.config_file.schema import ValidationReport, suggest_name
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.configuration.fields import EXTENSION_POINTS
 from argosy.control_plane.scheduler.framework.plugins import PLUGINS
-from argosy.objects.types import JsonObject
 
 ALL_PLUGINS: Final = "*"
 _NEEDED: Final = {"queueSort": "PrioritySort", "bind": "DefaultBinder"}

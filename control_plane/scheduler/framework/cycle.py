@@ -26,12 +26,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from argosy._base.host import Rng
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins import Profile
 from argosy.control_plane.scheduler.framework.plugins.base import ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.host import Rng
 
 NO_NODES_MESSAGE = "no nodes available to schedule pods"
 MIN_NODES_TO_SCORE = 100

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims, extended, requests
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims, extended, requests
 
 
 @dataclass

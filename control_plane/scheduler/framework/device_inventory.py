@@ -13,24 +13,24 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
-from argosy import versions
-from argosy.client import Client
+from argosy._base.host import Host
+from argosy._kube import versions
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims, extended
+from argosy._kube.scheduling.devices.pools import NodeScope, PoolIndex, device_id
+from argosy._kube.scheduling.devices.requests import AllocationContext
+from argosy._kube.scheduling.devices.usage import DeviceUsage
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer, InformerFactory
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowMask
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.host import Host
-from argosy.informer import Informer, InformerFactory
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims, extended
-from argosy.scheduling.devices.pools import NodeScope, PoolIndex, device_id
-from argosy.scheduling.devices.requests import AllocationContext
-from argosy.scheduling.devices.usage import DeviceUsage
 
 POD_INDEX: Final = "resource-claims"
 
 
 def _evaluate(text: str, driver: str, device_spec: JsonObject) -> bool | str:
-    from argosy.cel import devices  # imported on first use, because the library is large
+    from argosy._kube.cel import devices  # imported on first use, because the library is large
 
     return devices.match_device(text, driver, device_spec)
 

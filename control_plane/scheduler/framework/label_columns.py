@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Mapping
 
 import numpy as np
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.framework.columns import ColumnTable, IntArray, RowMask
-from argosy.objects.types import JsonObject
 
 MAX_LABEL_KEYS = 512
 """The maximum number of label keys that have a column. The least recently used column is evicted."""

@@ -10,10 +10,10 @@ from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping
 from typing import Generic, TypeVar
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.pod_affinity import PodGroup
 from argosy.control_plane.scheduler.framework.columns import ColumnTable, IntArray
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.pod_affinity import PodGroup
 
 T = TypeVar("T", bound=Hashable)
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cached_property
 
-from argosy.objects import meta, storage
-from argosy.objects.selectors import SelectorError
-from argosy.objects.types import JsonObject
-from argosy.scheduling import pod_affinity, resources, topology_spread
-from argosy.scheduling.pod_affinity import NO_TERMS, AffinityTerms
-from argosy.scheduling.ports import HostPort, host_ports
-from argosy.scheduling.topology_spread import SpreadConstraint
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.selectors import SelectorError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import pod_affinity, resources, topology_spread
+from argosy._kube.scheduling.pod_affinity import NO_TERMS, AffinityTerms
+from argosy._kube.scheduling.ports import HostPort, host_ports
+from argosy._kube.scheduling.topology_spread import SpreadConstraint
 
 DEFAULT_SCHEDULER = "default-scheduler"
 

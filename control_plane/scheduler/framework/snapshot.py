@@ -10,16 +10,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
+from argosy._kube.scheduling.declared_features import RESTART_ALL_CONTAINERS, declared_by
+from argosy._kube.scheduling.pod_affinity import AffinityTerm, PodGroup
+from argosy._kube.scheduling.taints import BLOCKING_EFFECTS, PREFER_NO_SCHEDULE
 from argosy.control_plane.scheduler.framework.columns import ColumnTable, IntArray, RowMask
 from argosy.control_plane.scheduler.framework.label_columns import LabelColumns
 from argosy.control_plane.scheduler.framework.pod_groups import PodGroupCounts, PodSelectorIndex
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
-from argosy.scheduling.declared_features import RESTART_ALL_CONTAINERS, declared_by
-from argosy.scheduling.pod_affinity import AffinityTerm, PodGroup
-from argosy.scheduling.taints import BLOCKING_EFFECTS, PREFER_NO_SCHEDULE
 
 TEMPLATE_NODE_KEY = "model"
 """A key found only in the node autoscaler's simulated nodes. It names the real node that they are modelled on."""

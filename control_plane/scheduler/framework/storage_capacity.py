@@ -12,12 +12,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from argosy.client import Client
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import InformerFactory
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.informer import InformerFactory
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -11,17 +11,17 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.client import Client
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.volume_binding import NodeTopology, find_matching_volume, matches_allowed_topologies
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer, InformerFactory
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.storage_capacity import StorageCapacity
 from argosy.control_plane.scheduler.framework.volume_limits import VolumeLimits
 from argosy.control_plane.scheduler.framework.volume_writes import VolumeBindingPlan
-from argosy.informer import Informer, InformerFactory
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import NodeTopology, find_matching_volume, matches_allowed_topologies
 
 FREE_PV_CLASS_INDEX: Final = "free-of-class"
 CLAIM_REF_INDEX: Final = "kept-for-claim"

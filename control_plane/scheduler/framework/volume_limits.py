@@ -10,13 +10,13 @@ import itertools
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from argosy import versions
-from argosy.client import Client
+from argosy._kube import versions
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import InformerFactory
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.informer import InformerFactory
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
 
 NODE_INDEX: Final = "attached-to"
 

@@ -10,12 +10,17 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.client import Client
-from argosy.informer import InformerFactory
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError, status_error, timeout
-from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import NodeTopology, claim_reference, matches_node_affinity, with_claim_ref
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError, status_error, timeout
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.volume_binding import (
+    NodeTopology,
+    claim_reference,
+    matches_node_affinity,
+    with_claim_ref,
+)
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import InformerFactory
 
 ERROR_PREFIX: Final = 'running PreBind plugin "VolumeBinding": binding volumes: '
 

@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Any
 
 import argosy
-from argosy.pb import dra_health_pb2, dra_pb2, plugin_registration_pb2
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Call, Methods
+from argosy._base.pb import dra_health_pb2, dra_pb2, plugin_registration_pb2
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Call, Methods
 
 DRIVER = "gpu.example.com"
 NAME, NAMESPACE = "gpu-driver", "kube-system"

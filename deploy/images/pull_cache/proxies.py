@@ -16,17 +16,17 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import urlsplit
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.files import atomic_file
+from argosy._base.files.log_rotation import rotate_if_too_large
+from argosy._wire.loopback import is_loopback
 from argosy.deploy.images.pull_cache import blobs
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import REGISTRY_PROGRAM
-from argosy.files import atomic_file
-from argosy.files.log_rotation import rotate_if_too_large
-from argosy.wire.loopback import is_loopback
 
 LOG_NAME: Final = "image-cache"
 DOCKER_HUB_URL: Final = "https://registry-1.docker.io"

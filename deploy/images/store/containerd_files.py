@@ -11,7 +11,7 @@ import os
 import re
 from typing import Final
 
-from argosy.host import RealDisk
+from argosy._base.host import RealDisk
 
 ROOT_IN_VAR: Final = "lib/containerd"
 BLOBS_DIR: Final = "io.containerd.content.v1.content/blobs/sha256"

@@ -24,16 +24,22 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.errors import UserError
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME, IMAGE_STORE_DIR, STATE_ROOT, SYSTEM_STATE_ROOT, TEMPLATES_DIR
+from argosy._base import syscalls
+from argosy._base.errors import UserError
+from argosy._base.files import mounts, open_files
+from argosy._base.host import RealRng
+from argosy._base.well_known import (
+    DEFAULT_CLUSTER_NAME,
+    IMAGE_STORE_DIR,
+    STATE_ROOT,
+    SYSTEM_STATE_ROOT,
+    TEMPLATES_DIR,
+)
 from argosy.deploy.images.store import trees, users
 from argosy.deploy.images.store.trees import Summary
 from argosy.deploy.linux import locks
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
-from argosy.files import mounts, open_files
-from argosy.host import RealRng
 
 USER_STORE_DIR: Final = IMAGE_STORE_DIR
 MAX_UNUSED_BYTES: Final = 4 << 30

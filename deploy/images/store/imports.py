@@ -14,17 +14,16 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy import logs
-from argosy.base import syscalls
-from argosy.base.errors import UserError
+from argosy._base import logs, syscalls
+from argosy._base.errors import UserError
+from argosy._base.files import mounts
+from argosy._wire.rpc import RpcError
 from argosy.deploy.images import archive_contents
 from argosy.deploy.images.ctr import Ctr
 from argosy.deploy.images.store import containerd_files, entries, snapshots, trees, users
 from argosy.deploy.images.store.entries import ImageStore
 from argosy.deploy.linux import locks
 from argosy.deploy.linux.polling import wait_until
-from argosy.files import mounts
-from argosy.wire.rpc import RpcError
 
 FIRST_NODE_TIMEOUT_S: Final = 60.0
 """How long a node waits for another to unpack an archive. A fault may have paused that one."""

@@ -15,9 +15,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from argosy._base.files import open_files
 from argosy.deploy.images.store import containerd_files, entries, trees
 from argosy.deploy.images.store.trees import Summary
-from argosy.files import open_files
 
 RECORD_FILE: Final = "argosy-links.json"
 """The file in containerd's directory with the fingerprint of each hard-linked layer and blob, by relative path."""

@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._base.host import RealRng
+from argosy._base.pb import containerd_snapshots_pb2 as pb
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Code, RpcError
 from argosy.deploy.images.ctr import Ctr, CtrError
 from argosy.deploy.linux import time_limits
-from argosy.host import RealRng
-from argosy.pb import containerd_snapshots_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Code, RpcError
 
 SNAPSHOTTER: Final = "overlayfs"
 CALL_TIMEOUT_S: Final = 120.0

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.linux import netns
 
 COPY_TIMEOUT_S: Final = 1800.0

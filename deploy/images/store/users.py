@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.base.well_known import STATE_ROOT, TEMPLATES_DIR
+from argosy._base.well_known import STATE_ROOT, TEMPLATES_DIR
 from argosy.deploy.images.store import containerd_files
 
 ENTRY_NAME: Final = re.compile(r"[a-z]+-[0-9a-f]{32,64}")

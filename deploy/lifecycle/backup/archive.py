@@ -21,7 +21,7 @@ from typing import Final
 
 import msgspec
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.lifecycle.backup import checksum, partial_file, tar_members
 from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER
 from argosy.deploy.lifecycle.backup.errors import BackupError

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from argosy._base.files import mounts
 from argosy.deploy.lifecycle import control_socket, image_loading, launch
 from argosy.deploy.lifecycle.backup import archive, cluster_files, etcd_source, store_snapshot, unsaved_volumes
 from argosy.deploy.lifecycle.backup.archive import BackupMetadata
@@ -22,7 +23,6 @@ from argosy.deploy.linux import netns
 from argosy.deploy.nodes import disk_ownership, disks
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout, etcd_member_name
-from argosy.files import mounts
 
 SNAPSHOT_TIMEOUT_S = 600.0
 

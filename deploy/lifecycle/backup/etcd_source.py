@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
+from argosy._wire.http2.network import Http2Network
 from argosy.deploy.lifecycle.backup import store_snapshot
 from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.store import (
@@ -26,7 +27,6 @@ from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout, etcd_member_name
-from argosy.wire.http2.network import Http2Network
 
 if TYPE_CHECKING:
     from argosy.etcd.snapshot_file.member_files import MemberData

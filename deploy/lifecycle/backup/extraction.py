@@ -12,10 +12,10 @@ import tarfile
 from collections.abc import Iterable, Iterator
 from typing import IO, Final
 
+from argosy._base.files import open_files
 from argosy.deploy.lifecycle.backup import tar_members
 from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.backup.writer import CHUNK_BYTES
-from argosy.files import open_files
 
 _FILE_TYPES: Final = {kind: mode for mode, kind in tar_members.TAR_TYPE_BY_MODE.items()}
 _PORTABLE: Final = ("user.", "trusted.", "security.capability", "system.posix_acl_")

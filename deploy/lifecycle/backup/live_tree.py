@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from argosy._base.files import mounts, open_files
+from argosy._base.host import RealClock
 from argosy.deploy.lifecycle.backup.writer import BackupWriter, TreeEntry, walk_tree
-from argosy.files import mounts, open_files
-from argosy.host import RealClock
 
 ENTRY_COST_BYTES: Final = 64 << 10
 """Adding a small file takes about as long as copying this much data."""

@@ -13,9 +13,11 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from argosy.base import freeze_protocol as protocol
-from argosy.base.errors import describe_error
-from argosy.base.well_known import cluster_name_flag
+from argosy._base import freeze_protocol as protocol
+from argosy._base.errors import describe_error
+from argosy._base.files import open_files
+from argosy._base.host import RealClock
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.backup import cluster_files
 from argosy.deploy.lifecycle.backup.errors import BackupError
@@ -24,8 +26,6 @@ from argosy.deploy.lifecycle.backup.writer import BackupWriter
 from argosy.deploy.nodes.node import KUBELET_ROOT_DIR
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.files import open_files
-from argosy.host import RealClock
 
 CONNECT_TIMEOUT_S: Final = 5.0
 RESPONSE_TIMEOUT_S: Final = protocol.FREEZE_TIMEOUT_S + 15.0

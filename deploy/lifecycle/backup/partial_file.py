@@ -1,7 +1,7 @@
 """Writes a new file under a temporary name, and gives it its real name once all of it is on disk.
 
 The writer locks its temporary file. One that is not locked was left by a writer that was killed, and the next writer
-in that directory deletes it. Unlike `argosy.files.atomic_file`, this never replaces an existing file.
+in that directory deletes it. Unlike `argosy._base.files.atomic_file`, this never replaces an existing file.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ import os
 from collections.abc import Iterator
 from typing import IO, Final
 
+from argosy._base.files import atomic_file, open_files
+from argosy._base.host import RealRng
 from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.linux import locks
-from argosy.files import atomic_file, open_files
-from argosy.host import RealRng
 
 TEMP_PREFIX: Final = ".argosy-backup-"
 TEMP_SUFFIX: Final = ".partial"

@@ -12,8 +12,12 @@ from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
-from argosy.daemon.flags import parse
+from argosy._base.files import atomic_file, mounts, open_files
+from argosy._base.host import real_host
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects import times
+from argosy._kube.objects.load_balancer import LEASE_NAMESPACE
+from argosy._servers.daemon.flags import parse
 from argosy.deploy.images import local_registry
 from argosy.deploy.join import discovery
 from argosy.deploy.lifecycle import bring_up, cleanup, launch
@@ -37,10 +41,6 @@ from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.restore_marker import RestoreMarker
 from argosy.deploy.spec.shared_directory import create_state_dir
 from argosy.deploy.spec.topology import LOOPBACK, load_balancer_pools
-from argosy.files import atomic_file, mounts, open_files
-from argosy.host import real_host
-from argosy.objects import times
-from argosy.objects.load_balancer import LEASE_NAMESPACE
 
 MAX_PORT_ATTEMPTS: Final = 100
 NODE_LEASE_TIMEOUT_S: Final = 60.0

@@ -11,8 +11,11 @@ from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
-from argosy.client import Client
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects import endpoint_slice, meta, times
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.controllers.common import pod_status
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.crash_safety import node_boots
@@ -28,9 +31,6 @@ from argosy.deploy.nodes.service_rules import (
 )
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import endpoint_slice, meta, times
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 TIMEOUT_S: Final = 60.0
 """Several times the duration of a Lease, which the controllers wait out if etcd is external."""

@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
+from argosy._base.errors import UserError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Channel, Code, Network, RpcError, Tls
 
 SAVE_SNAPSHOT_OPERATION: Final = "save-store"
 """The control socket operation that saves an API-only cluster's in-process etcd."""

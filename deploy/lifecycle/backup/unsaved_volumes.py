@@ -10,19 +10,19 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
-from argosy.client import Client
+from argosy._base.host import RealClock
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects import meta, snapshots
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.scheduling import lost_volumes
+from argosy._kube.scheduling.lost_volumes import Fate, Rule
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up, launch
 from argosy.deploy.lifecycle.backup import volume_losses
 from argosy.deploy.lifecycle.backup.volume_losses import NodeVolume
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealClock
-from argosy.objects import meta, snapshots
-from argosy.objects.errors import ApiError
-from argosy.scheduling import lost_volumes
-from argosy.scheduling.lost_volumes import Fate, Rule
 
 API_TIMEOUT_S: Final = 10.0
 MAX_NAMED: Final = 50

@@ -1,6 +1,6 @@
 """Finds the lost volumes of a running cluster's nodes, and gives them up for `argosy start --accept-loss`.
 
-`argosy.scheduling.lost_volumes` decides what is lost, as it does for the kubelet that keeps their pods waiting.
+`argosy._kube.scheduling.lost_volumes` decides what is lost, as it does for the kubelet that keeps their pods waiting.
 """
 
 from __future__ import annotations
@@ -12,19 +12,19 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from argosy.client import Client
+from argosy._base.files import atomic_file
+from argosy._base.host import RealClock
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import lost_volumes, volume_binding
+from argosy._kube.scheduling.lost_volumes import Fate, LocalData, Rule
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up, cluster_nodes, node_commands
 from argosy.deploy.nodes.disk_ownership import IMAGE_SUFFIX
 from argosy.deploy.nodes.node import KUBELET_ROOT_DIR
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
-from argosy.host import RealClock
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling import lost_volumes, volume_binding
-from argosy.scheduling.lost_volumes import Fate, LocalData, Rule
 
 
 @dataclass(frozen=True)

@@ -9,9 +9,9 @@ import tarfile
 from collections.abc import Callable, Iterable, Iterator
 from typing import IO, Final, NamedTuple
 
+from argosy._base.files import open_files
 from argosy.deploy.lifecycle.backup import checksum, tar_members
 from argosy.deploy.lifecycle.backup.errors import BackupError
-from argosy.files import open_files
 
 CHUNK_BYTES: Final = 1 << 20
 MAX_DIRECTORY_DEPTH: Final = 500

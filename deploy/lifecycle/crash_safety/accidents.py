@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
+from argosy._base.host import RealClock
 from argosy.deploy.join import bootstrap
 from argosy.deploy.lifecycle.crash_safety import losses, unfinished
 from argosy.deploy.lifecycle.store import control_planes, damaged_members, running_members, stale_plane
@@ -15,7 +16,6 @@ from argosy.deploy.lifecycle.version_upgrade import plan
 from argosy.deploy.machine import address_change, wrong_clock
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealClock
 
 
 @dataclass(frozen=True)

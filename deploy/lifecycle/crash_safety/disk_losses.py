@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.images import node_sync
 from argosy.deploy.lifecycle.crash_safety import inventory
 from argosy.deploy.lifecycle.crash_safety.inventory import DAMAGED, EMPTY, MISSING, Loss, LostFilesError

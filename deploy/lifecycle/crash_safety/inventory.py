@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, unquote
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 MISSING: Final = "is missing"
 DAMAGED: Final = "is damaged"

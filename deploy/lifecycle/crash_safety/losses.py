@@ -13,7 +13,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.host import real_host
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.images import catalog, node_sync
 from argosy.deploy.lifecycle.crash_safety import disk_losses, inventory, stopped_files
 from argosy.deploy.lifecycle.crash_safety.inventory import DAMAGED, EMPTY, MISSING, Loss, LostFilesError
@@ -23,7 +24,6 @@ from argosy.deploy.spec import replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.entries import Area
 from argosy.deploy.spec.layout import Layout
-from argosy.host import real_host
 
 _ENCRYPTION_FLAG: Final = "--encryption-provider-config"
 _JOIN_AGAIN: Final = "Run `argosy join` again with a new token, which keeps the node's data"
@@ -174,7 +174,7 @@ def accept_losses(layout: Layout, config: ClusterConfig, paths: Sequence[str]) -
 
 def _find_lost_identity(layout: Layout, config: ClusterConfig) -> Iterator[Loss]:
     """Yield the loss of the credentials of a joined machine, which has no CA to issue them again."""
-    from argosy.wire import pki_checks
+    from argosy._wire import pki_checks
 
     for node in () if config.has_control_plane else config.nodes:
         own = f"{layout.node_pki_dir(node.name)}/agent"

@@ -14,21 +14,21 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from argosy.base.processes import read_start_ticks
-from argosy.client import Client
+from argosy._base.host import RealClock
+from argosy._base.processes import read_start_ticks
+from argosy._kube.objects import meta, storage, times
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import lost_volumes
+from argosy._sdk.client import Client
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import RpcError
 from argosy.deploy.lifecycle import bring_up, cluster_nodes
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.nodes import sandbox_check
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, Layout
-from argosy.host import RealClock
-from argosy.objects import meta, storage, times
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.scheduling import lost_volumes
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import RpcError
 
 POD_RESTART_TIMEOUT_S: Final = 30.0
 """How long containers get to run again. One that takes longer is the workload's problem and fails no command."""
@@ -172,7 +172,7 @@ async def _restarting_pods(
 
 async def _running_containers(socket_path: str) -> set[str]:
     """Return the IDs of the containers that a node's containerd runs. Raises RpcError."""
-    from argosy.pb import cri_pb2 as pb
+    from argosy._base.pb import cri_pb2 as pb
 
     request = pb.ListContainersRequest(filter=pb.ContainerFilter(state={"state": pb.CONTAINER_RUNNING}))
     channel = Http2Network().dial(f"unix:{socket_path}")

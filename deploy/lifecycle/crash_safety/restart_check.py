@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from pathlib import Path
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle.backup import cluster_files
 from argosy.deploy.lifecycle.crash_safety import losses
 from argosy.deploy.lifecycle.crash_safety.inventory import LostFilesError

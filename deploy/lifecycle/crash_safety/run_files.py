@@ -15,11 +15,12 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.processes import is_still_running, read_start_ticks
-from argosy.base.well_known import cluster_name_flag
-from argosy.daemon import fault_controls
-from argosy.deploy.chaos import journal
+from argosy._base import syscalls
+from argosy._base.files import mounts
+from argosy._base.processes import is_still_running, read_start_ticks
+from argosy._base.well_known import cluster_name_flag
+from argosy._servers.daemon import fault_controls
+from argosy.deploy.faults import journal
 from argosy.deploy.lifecycle import cleanup, control_socket, launch
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
@@ -29,7 +30,6 @@ from argosy.deploy.spec import live_processes, node_stop
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.entries import Area
 from argosy.deploy.spec.layout import Layout
-from argosy.files import mounts
 
 _NODE_INIT: Final = "argosy.node_agent.init"
 _HELPER_LOGS: Final = ("chaos", "chaos-schedule", "zygote")

@@ -18,13 +18,13 @@ from typing import Final
 
 import msgspec
 
+from argosy._base.files import atomic_file
 from argosy.deploy.images import node_sync
 from argosy.deploy.images.store import users
 from argosy.deploy.lifecycle.crash_safety.inventory import DAMAGED, MISSING, Loss
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 MAX_FILES_PER_TREE: Final = 20_000
 """This bounds the time that large images add to a stop and a start. The databases and blobs are listed first."""

@@ -11,8 +11,8 @@ import json
 import os
 from collections.abc import Collection, Iterator
 
-from argosy.base.processes import is_still_running, read_start_ticks
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.processes import is_still_running, read_start_ticks
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import run_files, unfinished
 from argosy.deploy.lifecycle.head_start import PrestartedSupervisor

@@ -6,7 +6,7 @@ See docs/internals/formats.md.
 
 A record holds what the configuration cannot, such as the name that `node add` chose. A command that reported an error
 blocks no others, because they may be needed to fix the cause. Faults have their own journal
-(`argosy.deploy.chaos.journal`), and `restore` has its own marker (`argosy.deploy.spec.restore_marker`).
+(`argosy.deploy.faults.journal`), and `restore` has its own marker (`argosy.deploy.spec.restore_marker`).
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 from urllib.parse import quote
 
-from argosy.base.errors import UserError
-from argosy.base.processes import is_still_running, read_start_ticks
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.processes import is_still_running, read_start_ticks
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.spec import ownership, restore_marker
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.shared_directory import create_state_dir
-from argosy.files import atomic_file
 
 START_COMMANDS: Final = ("up", "server", "join")
 """Commands that start a cluster. They share one record, because each can finish the others' work."""

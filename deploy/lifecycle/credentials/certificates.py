@@ -27,7 +27,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy.base.component_pods import SUPERVISOR_USER
+from argosy._base.component_pods import SUPERVISOR_USER
+from argosy._base.host import Host
+from argosy._wire import pki, pki_checks
 from argosy.deploy.lifecycle.crash_safety.inventory import LostFilesError
 from argosy.deploy.lifecycle.credentials import root_keys
 from argosy.deploy.lifecycle.credentials.foreign_entries import ADMIN_USER
@@ -35,8 +37,6 @@ from argosy.deploy.spec.addon_objects import METRICS_HOST
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import EXTERNALGRPC_PORT, Layout
 from argosy.deploy.spec.topology import Topology, first_hollow_ips, list_api_nodes
-from argosy.host import Host
-from argosy.wire import pki, pki_checks
 
 RENEW_AT_LIFETIME_FRACTION: Final = 2 / 3
 """The fraction of its lifetime after which a certificate is renewed."""

@@ -106,7 +106,7 @@ def _is_own_cluster(cluster: dict[str, Any], own: Identity) -> bool:
 
 def _is_former_admin(entry: Entry, own: Identity) -> bool:
     """Return whether a user entry has the administrator's certificate for a key that was lost and replaced since."""
-    from argosy.wire import pki_checks
+    from argosy._wire import pki_checks
 
     with contextlib.suppress(ValueError, TypeError):
         certificate = base64.b64decode(_body(entry, "user").get("client-certificate-data", ""))

@@ -9,13 +9,13 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
+from argosy._wire import pki
 from argosy.deploy.join.server_tokens import ControlPlaneBundle
 from argosy.deploy.lifecycle.backup import cluster_files
 from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
-from argosy.wire import pki
 
 
 def build_join_bundle(layout: Layout, config: ClusterConfig) -> ControlPlaneBundle:

@@ -13,9 +13,10 @@ import stat
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from argosy import yaml_io
-from argosy.base.errors import UserError
-from argosy.base.well_known import context_name
+from argosy._base import yaml_io
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
+from argosy._base.well_known import context_name
 from argosy.deploy.lifecycle.credentials import foreign_entries
 from argosy.deploy.lifecycle.credentials.foreign_entries import (
     CLIENT_KEY_FIELD,
@@ -25,7 +26,6 @@ from argosy.deploy.lifecycle.credentials.foreign_entries import (
     list_section,
 )
 from argosy.deploy.linux import locks
-from argosy.files import atomic_file
 
 LOCK_TIMEOUT_S: Final = 5.0
 """How long to wait for another writer's lock."""

@@ -2,7 +2,7 @@
 
 The supervisor runs `renew_periodically`, which starts this module as a subprocess every few weeks, because the
 supervisor should stay small and changing other users' kubeconfigs requires forking. Processes reload renewed files
-themselves (`argosy.wire.renewed_tls`). On a joined machine, the kubelet renews the certificates.
+themselves (`argosy._wire.renewed_tls`). On a joined machine, the kubelet renews the certificates.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ import sys
 from collections.abc import Mapping
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import UserError
+from argosy._base import logs
+from argosy._base.errors import UserError
+from argosy._base.host import Clock, real_host
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import Clock, real_host
 
 CHECKS_PER_LIFETIME: Final = 20
 """The number of checks per certificate lifetime: every 18 days for one year."""

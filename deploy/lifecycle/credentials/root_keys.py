@@ -12,14 +12,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.host import Host
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects.times import rfc3339
+from argosy._wire import pki, pki_checks
+from argosy._wire.pki_checks import read_if_present
 from argosy.deploy.lifecycle.crash_safety import inventory
 from argosy.deploy.lifecycle.crash_safety.inventory import Loss
 from argosy.deploy.spec.layout import Layout
-from argosy.host import Host
-from argosy.objects.times import rfc3339
-from argosy.wire import pki, pki_checks
-from argosy.wire.pki_checks import read_if_present
 
 
 @dataclass(frozen=True)

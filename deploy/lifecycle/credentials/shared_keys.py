@@ -11,7 +11,7 @@ import os
 from collections.abc import Sequence
 from dataclasses import replace
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle.backup import cluster_files
 from argosy.deploy.lifecycle.crash_safety.inventory import Loss
 from argosy.deploy.lifecycle.store import member_logs

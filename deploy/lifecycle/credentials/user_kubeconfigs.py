@@ -15,11 +15,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from argosy import logs
-from argosy.base import well_known
-from argosy.base.errors import describe_error
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import context_name
+from argosy._base import logs, well_known
+from argosy._base.errors import describe_error
+from argosy._base.ip_families import join_host_port
+from argosy._base.well_known import context_name
 from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.lifecycle.credentials.foreign_entries import Identity, KubeconfigData
 from argosy.deploy.lifecycle.credentials.kubeconfig import KubeconfigError

@@ -13,13 +13,13 @@ import os
 
 import msgspec
 
+from argosy._base.files import atomic_file
 from argosy.deploy.images import builtin
 from argosy.deploy.linux import locks
 from argosy.deploy.network import machine_link, shared_bridge
 from argosy.deploy.network.docker_endpoint import CLUSTER_LABEL, container_name, find_container, remove_container
 from argosy.deploy.network.docker_engine import DockerEngine
 from argosy.deploy.spec.layout import Layout
-from argosy.files import atomic_file
 
 
 def hold(layout: Layout, network: str) -> None:

@@ -13,8 +13,8 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.base.ip_families import ip_family, join_host_port
-from argosy.base.well_known import cluster_name_flag, is_in_rootless_cluster
+from argosy._base.ip_families import ip_family, join_host_port
+from argosy._base.well_known import cluster_name_flag, is_in_rootless_cluster
 from argosy.deploy.linux import netns
 from argosy.deploy.network import lan_cidrs, shared_subnets
 from argosy.deploy.spec import cluster

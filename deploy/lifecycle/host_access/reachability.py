@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sys
 
-from argosy.base.ip_families import IPV6
-from argosy.base.well_known import cluster_name_flag, is_host_root
+from argosy._base.ip_families import IPV6
+from argosy._base.well_known import cluster_name_flag, is_host_root
 from argosy.deploy.network import lan_cidrs, machine_link, shared_network
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout

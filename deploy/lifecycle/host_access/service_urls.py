@@ -11,10 +11,14 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import format_url_host, ip_family, join_host_port
-from argosy.base.well_known import HOLLOW_LABEL, cluster_name_flag
-from argosy.client import Client
+from argosy._base.errors import UserError
+from argosy._base.ip_families import format_url_host, ip_family, join_host_port
+from argosy._base.well_known import HOLLOW_LABEL, cluster_name_flag
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import SERVICE_NAME_LABEL, is_ready
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.network import machine_link
 from argosy.deploy.nodes import service_rules
@@ -23,10 +27,6 @@ from argosy.deploy.spec.layout import Layout, address_in_family, control_plane_i
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.processes import HTTP_PORT, HTTPS_PORT, local_domain
 from argosy.deploy.spec.topology import LOOPBACK
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL, is_ready
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 LOCALHOST: Final = "localhost"
 """The Ingress address that controllers made for kind report, where host ports are forwarded to their node."""

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.images import catalog, node_sync
 from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable

@@ -12,8 +12,8 @@ import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.images import archive_contents, archives, builtin, catalog
 from argosy.deploy.images.ctr import Ctr
 from argosy.deploy.lifecycle import image_loading

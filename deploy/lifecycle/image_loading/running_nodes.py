@@ -14,8 +14,8 @@ from collections.abc import Sequence
 
 import msgspec
 
-from argosy.base.errors import UserError, describe_error
-from argosy.base.well_known import SAFE_PATH_ENV
+from argosy._base.errors import UserError, describe_error
+from argosy._base.well_known import SAFE_PATH_ENV
 from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.node_sync import ImportFailed
 from argosy.deploy.lifecycle import image_loading, launch

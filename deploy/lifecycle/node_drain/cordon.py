@@ -8,13 +8,13 @@ import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
-from argosy.base.errors import UserError, describe_error
-from argosy.client import Client
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.load_balancer import EXCLUDE_NODE_LABEL
-from argosy.objects.types import JsonObject
-from argosy.scheduling.fit import REASON_UNSCHEDULABLE
+from argosy._base.errors import UserError, describe_error
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.load_balancer import EXCLUDE_NODE_LABEL
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.fit import REASON_UNSCHEDULABLE
+from argosy._sdk.client import Client
 
 RETRY_S: Final = 1.0
 CANCELLED_TIMEOUT_S: Final = 5.0

@@ -12,16 +12,16 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.client import Client
+from argosy._base.errors import UserError
+from argosy._kube.objects import load_balancer as lb
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.node_drain import cordon
 from argosy.deploy.lifecycle.node_drain.node_losses import LossError
 from argosy.deploy.nodes.evictions import TIMED_OUT, describe_loss, evict_pod, is_exempt_from_drain, is_finished
-from argosy.objects import load_balancer as lb
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 POLL_S: Final = 0.5
 MAX_PODS_IN_MESSAGE: Final = 3

@@ -12,9 +12,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.terminal import sanitize_text
-from argosy.client import Client
+from argosy._base.errors import UserError
+from argosy._base.terminal import sanitize_text
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.linux import children
 from argosy.deploy.nodes import disks
@@ -22,9 +25,6 @@ from argosy.deploy.nodes.disk_ownership import IMAGE_SUFFIX
 from argosy.deploy.nodes.written_files import WrittenFiles
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 VOLUMES_DIR: Final = "/var/lib/local-path"
 SNAPSHOTS_DIR: Final = f"{VOLUMES_DIR}/snapshots"

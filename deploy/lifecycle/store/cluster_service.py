@@ -8,16 +8,16 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import Message
 
-from argosy.base.errors import UserError
-from argosy.base.ip_families import join_host_port
+from argosy._base.errors import UserError
+from argosy._base.ip_families import join_host_port
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Code, RpcError
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.etcd_client import load_client_tls
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import EtcdMemberLocation
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Code, RpcError
 
 M = TypeVar("M", bound=Message)
 

@@ -14,8 +14,9 @@ from dataclasses import asdict, dataclass, replace
 from typing import Final
 from urllib.parse import urlsplit
 
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.ip_families import join_host_port
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.store.cluster_service import EtcdClusterClient, EtcdMembershipError, peer_url
 from argosy.deploy.lifecycle.store.store_members import MAX_ETCD_MEMBERS
@@ -26,7 +27,6 @@ from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, EtcdMemberConfig
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Layout, etcd_member_name
 from argosy.deploy.spec.topology import EtcdMemberLocation
-from argosy.pb import etcd_pb2 as pb
 
 REQUEST_TIMEOUT_S: Final = 5.0
 """How long to wait for etcd, which must exceed an election."""

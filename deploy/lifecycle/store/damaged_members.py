@@ -6,9 +6,9 @@ import contextlib
 import logging
 from collections.abc import Collection, Iterator
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
-from argosy.daemon.flags import parse
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
+from argosy._servers.daemon.flags import parse
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.cluster import ClusterConfig

@@ -9,11 +9,11 @@ import asyncio
 import contextlib
 from typing import Final
 
-from argosy.client import Client
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects.errors import ApiError
 
 TIMEOUT_S: Final = 3.0
 _FIX_BY_CHECK: Final = {

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle.store.member_calls import ALARM_PATTERN, call_members, fetch_statuses
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.pb import etcd_pb2 as pb
 
 SLOW_TIMEOUT_S: Final = 60.0
 """The timeout for hashing all data, and for a write that may have to wait for an election."""

@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.spec import cluster, external_etcd
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.external_etcd import EtcdTlsFiles

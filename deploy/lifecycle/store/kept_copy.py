@@ -11,7 +11,7 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle.backup import create
 from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.store import control_planes, divergence, member_calls, store_members

@@ -8,6 +8,9 @@ from typing import Final
 
 from google.protobuf.message import Message
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import RpcError, Tls
 from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
@@ -16,9 +19,6 @@ from argosy.deploy.spec.etcd_client import load_client_tls
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import etcd_addresses
 from argosy.deploy.spec.topology import Topology
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import RpcError, Tls
 
 REQUEST_TIMEOUT_S: Final = 2.0
 ALARM_PATTERN: Final = re.compile(r"memberID:(\d+) alarm:(\w+)")

@@ -6,7 +6,7 @@ import os
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
-from argosy.daemon.flags import parse
+from argosy._servers.daemon.flags import parse
 from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.nodes import disk_ownership, disks

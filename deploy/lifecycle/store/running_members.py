@@ -13,7 +13,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.store import damaged_members
 from argosy.deploy.linux.polling import wait_until

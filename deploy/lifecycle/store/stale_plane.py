@@ -11,9 +11,13 @@ import contextlib
 import os
 from typing import Final
 
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import cluster_name_flag
-from argosy.client import Client
+from argosy._base.ip_families import join_host_port
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Tls
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.store import member_logs
 from argosy.deploy.lifecycle.store.cluster_service import EtcdClusterClient, EtcdMembershipError
@@ -27,10 +31,6 @@ from argosy.deploy.lifecycle.store.member_logs import BUMP_REVISIONS
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, Layout, etcd_member_name
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
 
 CHECK_TIMEOUT_S: Final = 2 * REQUEST_TIMEOUT_S
 

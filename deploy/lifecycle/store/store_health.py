@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
 from argosy.deploy.lifecycle.store import damaged_members, running_members
 from argosy.deploy.lifecycle.store.divergence import DIVERGENCE_ALARM, describe_divergence, fetch_diverged_copies
 from argosy.deploy.lifecycle.store.member_calls import ALARM_PATTERN, fetch_statuses
@@ -21,7 +22,6 @@ from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout, etcd_member_name
 from argosy.etcd.errors import DISK_FULL_STATUS, LOST_FILES_STATUS
-from argosy.pb import etcd_pb2 as pb
 
 ELECTION_TIMEOUT_S: Final = 3.0
 _MIB: Final = 1 << 20

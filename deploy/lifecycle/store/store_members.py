@@ -17,9 +17,12 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
 
-from argosy.base.ip_families import join_host_port
-from argosy.base.well_known import cluster_name_flag
-from argosy.client import Client
+from argosy._base.ip_families import join_host_port
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Tls
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.store.cluster_service import (
@@ -34,9 +37,6 @@ from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, EtcdMemberConfig, require_config
 from argosy.deploy.spec.layout import Layout, etcd_member_name
 from argosy.deploy.spec.topology import EtcdMemberLocation, Topology
-from argosy.objects.errors import ApiError
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
 
 MAX_ETCD_MEMBERS: Final = 7
 """The maximum number of members, as etcd advises, because every write waits for a majority."""

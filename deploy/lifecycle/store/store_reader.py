@@ -11,8 +11,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from argosy.base.errors import UserError
-from argosy.base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.control_plane.apiserver.state.storage.etcd import prefix_range_end
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.store.member_calls import client_tls, member_addresses
@@ -20,9 +23,6 @@ from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout, etcd_member_name
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Channel, Code, RpcError
 
 RANGE_METHOD: Final = "/etcdserverpb.KV/Range"
 WATCH_METHOD: Final = "/etcdserverpb.Watch/Watch"

@@ -24,9 +24,10 @@ from typing import Final
 
 import msgspec
 
-from argosy.base import syscalls
-from argosy.base.errors import UserError
-from argosy.base.well_known import TEMPLATES_DIR
+from argosy._base import syscalls
+from argosy._base.errors import UserError
+from argosy._base.files import atomic_file, mounts, open_files
+from argosy._base.well_known import TEMPLATES_DIR
 from argosy.deploy.images.store import entries, migration, trees, users
 from argosy.deploy.images.store.trees import Summary
 from argosy.deploy.lifecycle.backup import archive
@@ -37,7 +38,6 @@ from argosy.deploy.linux import locks
 from argosy.deploy.rootless import user_namespace
 from argosy.deploy.spec.layout import check_cluster_name, is_cluster_name
 from argosy.deploy.spec.shared_directory import create_in
-from argosy.files import atomic_file, mounts, open_files
 
 FORMAT_VERSION: Final = 2
 BACKUP_FILE: Final = "cluster.tar"

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.client import Client
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.backup import service_readiness
 from argosy.deploy.lifecycle.templates.directory import TemplateError
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 WAIT_S: Final = 60.0
 

@@ -10,8 +10,8 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects.load_balancer import LEASE_NAMESPACE as NODE_LEASE_NAMESPACE
 from argosy.deploy.lifecycle.backup import component_leases
-from argosy.objects.load_balancer import LEASE_NAMESPACE as NODE_LEASE_NAMESPACE
 
 _PREFIX: Final = b"/registry/coordination.k8s.io/leases/"
 

@@ -15,9 +15,11 @@ from typing import Final
 
 import msgspec
 
-from argosy.base import well_known
-from argosy.base.well_known import cluster_name_flag
-from argosy.deploy.chaos import journal
+from argosy._base import well_known
+from argosy._base.host import RealClock, architecture
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects import times
+from argosy.deploy.faults import journal
 from argosy.deploy.images import node_sync
 from argosy.deploy.images.store import containerd_files, entries, migration, users
 from argosy.deploy.lifecycle import launch
@@ -29,8 +31,6 @@ from argosy.deploy.lifecycle.templates.workloads import Workload
 from argosy.deploy.nodes import containerd, disks, image_links
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealClock, architecture
-from argosy.objects import times
 
 _SHARED_FILE: Final = re.compile(
     r"images/loaded/(?P<archive>[0-9a-f]{64})\.tar|registry/.*/blobs/sha256/../(?P<pushed>[0-9a-f]{64})/data"

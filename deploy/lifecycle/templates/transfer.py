@@ -8,7 +8,8 @@ from typing import Final
 
 import msgspec
 
-from argosy.base import well_known
+from argosy._base import well_known
+from argosy._base.host import architecture
 from argosy.deploy.images.store import entries, trees, users
 from argosy.deploy.lifecycle.backup import archive
 from argosy.deploy.lifecycle.backup.archive import BackupReader, NewerFormatError
@@ -16,7 +17,6 @@ from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.templates import directory
 from argosy.deploy.lifecycle.templates.directory import BACKUP_FILE, IMAGES_DIR, Description, Template, TemplateError
 from argosy.deploy.nodes import containerd
-from argosy.host import architecture
 
 _IS_ROOTLESS: Final = well_known.STATE_ROOT != well_known.SYSTEM_STATE_ROOT
 

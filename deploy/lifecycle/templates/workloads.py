@@ -11,18 +11,18 @@ from typing import Final
 
 import msgspec
 
-from argosy.base import component_pods
-from argosy.base.well_known import cluster_name_flag
-from argosy.client import Client
+from argosy._base import component_pods
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube.objects import meta, times
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.backup import service_readiness
 from argosy.deploy.lifecycle.crash_safety import node_boots
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta, times
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 _SCALABLE: Final = {"Deployment": "deployments", "ReplicaSet": "replicasets", "StatefulSet": "statefulsets"}
 

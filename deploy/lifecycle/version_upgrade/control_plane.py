@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.well_known import HOLLOW_LABEL
-from argosy.client import Client
+from argosy._base.well_known import HOLLOW_LABEL
+from argosy._kube.objects import meta
+from argosy._sdk.client import Client
 from argosy.deploy.join import cluster_info
 from argosy.deploy.lifecycle import bring_up, control_socket, launch
 from argosy.deploy.lifecycle.version_upgrade.nodes import read_kubelet_version
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta
 
 RESTART_TIMEOUT_S: Final = 120.0
 

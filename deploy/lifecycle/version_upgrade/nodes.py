@@ -8,8 +8,11 @@ import os
 import signal
 from typing import Final
 
-from argosy.base.well_known import UPGRADE_CORDON_ANNOTATION
-from argosy.client import Client
+from argosy._base.well_known import UPGRADE_CORDON_ANNOTATION
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up, cluster_nodes
 from argosy.deploy.lifecycle.node_drain import cordon, drain
 from argosy.deploy.linux import children
@@ -18,9 +21,6 @@ from argosy.deploy.nodes.written_files import MEMORY_DIR, WrittenFiles
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 BOOT_TIMEOUT_S: Final = 120.0
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from argosy import versions
-from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy._base.errors import UserError
+from argosy._base.well_known import cluster_name_flag
+from argosy._kube import versions
 from argosy.deploy.spec.cluster import ClusterConfig
 
 

@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.well_known import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 from argosy.deploy.network import lan_cidrs

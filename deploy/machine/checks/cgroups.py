@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.base.well_known import is_host_root
+from argosy._base.well_known import is_host_root
 from argosy.deploy.linux import cgroups
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 

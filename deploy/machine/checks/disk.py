@@ -6,9 +6,9 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.base.well_known import STATE_ROOT
+from argosy._base.files.mounts import MOUNTINFO_PATH, read_mounts
+from argosy._base.well_known import STATE_ROOT
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
-from argosy.files.mounts import MOUNTINFO_PATH, read_mounts
 
 STATE_DIR: Final = STATE_ROOT
 MIN_FREE_BYTES: Final = 256 << 20

@@ -11,13 +11,13 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
+from argosy._servers.pod_network.firewall import advice
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 from argosy.deploy.network import machine_firewall, machine_network
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.pod_network.firewall import advice
 
 
 def check(plan: CheckScope) -> Iterator[CheckResult]:

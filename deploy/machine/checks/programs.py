@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies
 from argosy.deploy.machine import packages
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 

@@ -15,10 +15,10 @@ import sys
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from argosy import logs, yaml_io
-from argosy.base.errors import UserError
-from argosy.config_file import documents
-from argosy.config_file.schema import ValidationReport
+from argosy._base import logs, yaml_io
+from argosy._base.config_file import documents
+from argosy._base.config_file.schema import ValidationReport
+from argosy._base.errors import UserError
 from argosy.deploy.config import kubelet
 from argosy.deploy.nodes.units.files import KUBELET_CONFIG_PATH, KUBELET_FLAG_FILES, SERVICES_FILE
 

@@ -10,8 +10,8 @@ import sys
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from argosy import yaml_io
-from argosy.base.well_known import IMPORT_ROOT
+from argosy._base import yaml_io
+from argosy._base.well_known import IMPORT_ROOT
 from argosy.deploy.config import kubelet
 from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig
 from argosy.deploy.spec.cluster import ClusterConfig, Mount, NodeConfig

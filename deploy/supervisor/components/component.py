@@ -8,8 +8,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from argosy.base import component_pods
-from argosy.base.processes import is_still_running, read_start_ticks
+from argosy._base import component_pods
+from argosy._base.processes import is_still_running, read_start_ticks
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.linux import children
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -17,7 +18,6 @@ from argosy.deploy.spec.processes import ProcessSpec
 from argosy.deploy.spec.topology import Topology
 from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.unit import Unit
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

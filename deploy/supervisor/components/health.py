@@ -10,14 +10,14 @@ import asyncio
 import itertools
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._kube.objects.times import rfc3339
 from argosy.deploy.linux import children, netns
 from argosy.deploy.spec.processes import ProcessSpec
 from argosy.deploy.supervisor import status
 from argosy.deploy.supervisor.components.component import ProcessState
 from argosy.deploy.supervisor.components.objects import STARTING, ProcessHealth
 from argosy.deploy.supervisor.unit import Unit
-from argosy.host import Clock
-from argosy.objects.times import rfc3339
 
 PROBE_PERIOD_S: Final = 30.0
 FAILURE_THRESHOLD: Final = 3

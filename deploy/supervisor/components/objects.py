@@ -11,12 +11,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base import component_pods
-from argosy.base.component_pods import CNI_NAME, DNS_NAME, NAMESPACE, PROXY_NAME, WORKLOAD_KINDS
+from argosy._base import component_pods
+from argosy._base.component_pods import CNI_NAME, DNS_NAME, NAMESPACE, PROXY_NAME, WORKLOAD_KINDS
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.processes import ProcessSpec
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 UPSTREAM_NAMES: Final = {
     "etcd": "etcd",

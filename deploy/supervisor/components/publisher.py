@@ -13,25 +13,24 @@ import os
 import signal
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
-from argosy.base import component_pods
-from argosy.base.well_known import REAL_NODES_SELECTOR
+from argosy._base import component_pods, logs
+from argosy._base.files import atomic_file
+from argosy._base.host import Clock
+from argosy._base.well_known import REAL_NODES_SELECTOR
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.component import Component, ProxyFinder, list_components
 from argosy.deploy.supervisor.components.health import HealthTracker, listen_address
 from argosy.deploy.supervisor.components.objects import AWAITING_NETWORK, STARTING, ProcessHealth
 from argosy.deploy.supervisor.components.replacements import Replacements
 from argosy.deploy.supervisor.components.writer import ComponentWriter
-from argosy.files import atomic_file
-from argosy.host import Clock
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
+    from argosy._sdk.resource import Resource
     from argosy.deploy.supervisor.supervisor import Supervisor
-    from argosy.sdk.resource import Resource
 
 PERIOD_S: Final = 1.0
 """The interval between looks at the processes."""

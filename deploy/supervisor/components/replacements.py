@@ -9,18 +9,17 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING
 
-from argosy import logs
-from argosy.base import component_pods
-from argosy.base.component_pods import DNS_NAME, NAMESPACE, WORKLOAD_KINDS, WorkloadState
+from argosy._base import component_pods, logs
+from argosy._base.component_pods import DNS_NAME, NAMESPACE, WORKLOAD_KINDS, WorkloadState
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.spec import replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
 
 log = logs.get("deploy.components")
 

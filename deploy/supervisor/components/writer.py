@@ -10,19 +10,19 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING
 
-from argosy.base import component_pods
-from argosy.base.component_pods import NAMESPACE, RESTARTED_AT_ANNOTATION, WORKLOAD_KINDS, component_name
+from argosy._base import component_pods
+from argosy._base.component_pods import NAMESPACE, RESTARTED_AT_ANNOTATION, WORKLOAD_KINDS, component_name
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.merge_patch import is_equal_ignoring_nulls
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.objects import STARTING, ProcessHealth
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.merge_patch import is_equal_ignoring_nulls
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
+    from argosy._sdk.resource import Resource
     from argosy.deploy.supervisor.components.replacements import Replacements
-    from argosy.sdk.resource import Resource
 
 
 class ComponentWriter:

@@ -18,11 +18,11 @@ from google.protobuf import json_format
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.pb import POOL, election_pb2, lock_pb2  # noqa: F401  # which puts them into the pool
+from argosy._wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Methods, RpcError
 from argosy.etcd.service.http.gateway_paths import GRPC_METHOD_BY_PATH
 from argosy.etcd.service.http.port_mux import HttpResponse
-from argosy.pb import POOL, election_pb2, lock_pb2  # noqa: F401  # which puts them into the pool
-from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Methods, RpcError
 
 log = logs.get("etcd.gateway")
 

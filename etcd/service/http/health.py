@@ -11,11 +11,11 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 from urllib.parse import parse_qs
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.http.port_mux import HttpResponse
 from argosy.etcd.service.store import EtcdBackend, alarm_name
-from argosy.pb import etcd_pb2 as pb
 
 _TEXT: Final = "text/plain; charset=utf-8"
 

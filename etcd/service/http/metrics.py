@@ -10,7 +10,8 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Final
 
-from argosy.daemon.exposition import (
+from argosy._base.pb import POOL
+from argosy._wire.metrics.exposition import (
     MetricLines,
     format_labels,
     header_lines,
@@ -19,10 +20,9 @@ from argosy.daemon.exposition import (
     render_histogram,
     resource_usage_metrics,
 )
+from argosy._wire.rpc import Code
+from argosy._wire.served_calls import LATENCY_BUCKETS_S, MethodStats
 from argosy.etcd.service.store import ETCD_VERSION, EtcdBackend
-from argosy.pb import POOL
-from argosy.wire.rpc import Code
-from argosy.wire.served_calls import LATENCY_BUCKETS_S, MethodStats
 
 GRPC_CODE_NAMES: Final = {
     code: "Canceled" if code is Code.CANCELLED else "OK" if code is Code.OK else code.name.title().replace("_", "")

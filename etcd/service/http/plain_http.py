@@ -8,11 +8,11 @@ from __future__ import annotations
 import asyncio
 import json
 
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Methods, Server, Tls
 from argosy.etcd.service.http import health
 from argosy.etcd.service.http.port_mux import HttpResponse, MuxServer
 from argosy.etcd.service.store import ETCD_VERSION, EtcdBackend
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Methods, Server, Tls
 
 
 class EtcdNetwork(Http2Network):

@@ -10,9 +10,9 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
-from argosy.tasks import background
-from argosy.wire.http2.server import Http2Server
-from argosy.wire.rpc import Methods
+from argosy._base.tasks import background
+from argosy._wire.http2.server import Http2Server
+from argosy._wire.rpc import Methods
 
 if TYPE_CHECKING:
     from argosy.etcd.service.http.gateway import JsonGateway

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects import durations
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.clock.skew import Skew
 from argosy.node_agent.faults.tracing.containers import list_container_ids, list_containers
-from argosy.objects import durations
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
 
 
 def build_skew(fault: JsonObject, pod: JsonObject) -> Skew:

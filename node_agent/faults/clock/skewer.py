@@ -13,14 +13,14 @@ import threading
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, NamedTuple
 
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._kube.objects.chaos.pod_faults import CLOCK_IDS
 from argosy.node_agent.faults.clock import stub, system_calls, vdso
 from argosy.node_agent.faults.clock.deadlines import Deadlines
 from argosy.node_agent.faults.clock.skew import Skew
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.tracing import processes, ptrace
 from argosy.node_agent.faults.tracing.containers import Container
-from argosy.objects.chaos.pod_faults import CLOCK_IDS
 
 STOP_TIMEOUT_S: Final = 1.0
 STOP_POLL_S: Final = 0.0005

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from argosy.files.open_files import open_descriptor
+from argosy._base.files.open_files import open_descriptor
 from argosy.node_agent.faults.clock import prologue, stub
 from argosy.node_agent.faults.tracing import ptrace
 

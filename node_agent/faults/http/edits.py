@@ -6,10 +6,10 @@ import base64
 import json
 from urllib.parse import unquote_plus, urlencode
 
+from argosy._kube.objects.chaos.pod_faults import http_pairs
+from argosy._kube.objects.merge_patch import apply_merge_patch
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.http.message import Message, Request, Response
-from argosy.objects.chaos.pod_faults import http_pairs
-from argosy.objects.merge_patch import apply_merge_patch
-from argosy.objects.types import JsonObject
 
 
 def new_body(options: JsonObject) -> bytes | None:

@@ -10,16 +10,16 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from argosy.base.errors import describe_error
-from argosy.base.optional_dependencies import install_command
-from argosy.host import Host
+from argosy._base.errors import describe_error
+from argosy._base.host import Host
+from argosy._base.optional_dependencies import install_command
+from argosy._servers.pod_network.kernel import KernelError
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.hangs import HangDetector
 from argosy.node_agent.faults.http.interception import Interception
 from argosy.node_agent.faults.http.mailbox import Assignment, Mailbox, Report, unexpired
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.workers import Workers
-from argosy.pod_network.kernel import KernelError
 
 START_TIMEOUT_S: Final = 30.0
 STOP_TIMEOUT_S: Final = 5.0

@@ -12,9 +12,9 @@ import shutil
 from collections.abc import Collection, Sequence
 from typing import Final
 
+from argosy._servers.pod_network.kernel import run_command
 from argosy.node_agent.faults.http.rules import Traffic
 from argosy.node_agent.faults.network.packet_queue import HEADERS_QUEUE
-from argosy.pod_network.kernel import run_command
 
 _TAG: Final = "argosy-http-fault"
 _ROUTE_TABLE: Final = "4180"

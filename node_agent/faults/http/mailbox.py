@@ -7,7 +7,7 @@ from typing import Generic, TypeVar
 
 import msgspec
 
-from argosy.files import atomic_file
+from argosy._base.files import atomic_file
 from argosy.node_agent.faults.injection import Injection
 
 T = TypeVar("T")

@@ -16,12 +16,12 @@ from collections.abc import Collection
 from ipaddress import ip_address
 from typing import Final, NamedTuple
 
+from argosy._base.tasks.background import spawn
 from argosy.node_agent.faults.http.interception import Mark
 from argosy.node_agent.faults.http.peer import reset
 from argosy.node_agent.faults.http.rules import Rules, Traffic
 from argosy.node_agent.faults.http.session import Session
 from argosy.node_agent.faults.network.packet_queue import HEADERS_QUEUE, Packet, PacketQueue
-from argosy.tasks.background import spawn
 
 PORTS: Final = range(61_180, 61_280)
 """The proxy listens above the ephemeral ports, where a container that starts later is unlikely to."""

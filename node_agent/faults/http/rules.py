@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-from argosy.host import Rng
+from argosy._base.host import Rng
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.http.message import Message, Request, Response
 from argosy.node_agent.faults.injection import Injection
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
 
 
 class Traffic(NamedTuple):

@@ -15,13 +15,13 @@ from typing import Final
 
 import h11
 
-from argosy.base.errors import describe_error
+from argosy._base.errors import describe_error
+from argosy._kube.objects import durations
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.http import edits
 from argosy.node_agent.faults.http.message import MAX_HEADER_BYTES, Message, Request, Response
 from argosy.node_agent.faults.http.peer import Peer, first_readable, reset
 from argosy.node_agent.faults.http.rules import Rule, Rules, Traffic
-from argosy.objects import durations
-from argosy.objects.types import JsonObject
 
 MAX_PATCHED_BYTES: Final = 8 << 20
 METHOD_TIMEOUT_S: Final = 2.0

@@ -12,15 +12,15 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from argosy.base import syscalls
-from argosy.base.errors import describe_error
-from argosy.host import Host, real_host
+from argosy._base import syscalls
+from argosy._base.errors import describe_error
+from argosy._base.host import Host, real_host
+from argosy._base.tasks.background import spawn
+from argosy._servers.pod_network.kernel import KernelError
 from argosy.node_agent.faults.http.interception import Interception
 from argosy.node_agent.faults.http.mailbox import Assignment, Mailbox, Report, unexpired
 from argosy.node_agent.faults.http.proxy import Proxy
 from argosy.node_agent.faults.http.rules import Rules, Traffic
-from argosy.pod_network.kernel import KernelError
-from argosy.tasks.background import spawn
 
 POLL_S: Final = 0.1
 CHECK_RULES_S: Final = 2.0

@@ -7,7 +7,7 @@ import socket
 import struct
 from typing import Final
 
-from argosy.host import Rng
+from argosy._base.host import Rng
 from argosy.node_agent.faults.injection import Injection
 
 _UDP_HEADER_BYTES, _DNS_HEADER_BYTES = 8, 12

@@ -10,20 +10,20 @@ from typing import Final
 
 import msgspec
 
-from argosy.base.errors import describe_error
-from argosy.files import atomic_file
-from argosy.host import Host
+from argosy._base.errors import describe_error
+from argosy._base.files import atomic_file
+from argosy._base.host import Host
+from argosy._servers.pod_network import nft_counters
+from argosy._servers.pod_network.kernel import KernelError, run_command
+from argosy._servers.shaping import netem
+from argosy._servers.shaping.ceiling import OVERFLOWED
+from argosy._servers.shaping.relay import RelayFiles
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.hangs import HangDetector
 from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import netem_links, queue_rules, rules, shapes
 from argosy.node_agent.faults.workers import Workers
-from argosy.pod_network import nft_counters
-from argosy.pod_network.kernel import KernelError, run_command
-from argosy.shaping import netem
-from argosy.shaping.ceiling import OVERFLOWED
-from argosy.shaping.relay import RelayFiles
 
 RELAY: Final = "relay"
 RELAY_MODULE: Final = "argosy.node_agent.faults.network.relay"

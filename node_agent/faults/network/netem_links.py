@@ -11,11 +11,11 @@ import threading
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from argosy.base.well_known import POD_BRIDGE, VXLAN_DEVICE
+from argosy._base.well_known import POD_BRIDGE, VXLAN_DEVICE
+from argosy._servers.pod_network.kernel import IpJson, KernelError, link_addresses, query_json, run_batch, run_command
+from argosy._servers.shaping import netem
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import rules, shapes
-from argosy.pod_network.kernel import IpJson, KernelError, link_addresses, query_json, run_batch, run_command
-from argosy.shaping import netem
 
 PREFIX: Final = "argosy~"
 DRAIN_POLLS: Final = 20

@@ -12,7 +12,7 @@ import struct
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from argosy.shaping.relay import enlarge_buffer
+from argosy._servers.shaping.relay import enlarge_buffer
 
 CONTENT_QUEUE: Final = 4180
 """The kernel splits offloaded TCP segments, completes checksums and copies whole packets for this queue."""

@@ -10,9 +10,9 @@ import re
 import shutil
 from typing import Final
 
+from argosy._servers.pod_network.kernel import KernelError, run_command
 from argosy.node_agent.faults.network.packet_queue import CONTENT_QUEUE, HEADERS_QUEUE
 from argosy.node_agent.faults.network.rules import CONTENT_MARK, HEADERS_MARK, MARK_MASK
-from argosy.pod_network.kernel import KernelError, run_command
 
 CHAIN: Final = "ARGOSY-FAULTS"
 _QUEUEING: Final = tuple(

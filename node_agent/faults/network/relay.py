@@ -13,16 +13,16 @@ from typing import NamedTuple
 
 import msgspec
 
-from argosy.host import Host, Rng, real_host
+from argosy._base.host import Host, Rng, real_host
+from argosy._servers.shaping.ceiling import LoadMeter
+from argosy._servers.shaping.delay_line import DelayLine
+from argosy._servers.shaping.relay import RelayFiles, count_drops, serve
+from argosy._servers.shaping.shaper import Fate, Shaper
 from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import dns_responses, shapes
 from argosy.node_agent.faults.network.packet_queue import CONTENT_QUEUE, HEADERS_QUEUE, Packet, PacketQueue
 from argosy.node_agent.faults.network.rules import DNS_BIT, DUPLICATE_MARK, SERVICE_PORT_BIT
-from argosy.shaping.ceiling import LoadMeter
-from argosy.shaping.delay_line import DelayLine
-from argosy.shaping.relay import RelayFiles, count_drops, serve
-from argosy.shaping.shaper import Fate, Shaper
 
 
 class _Route(NamedTuple):

@@ -26,10 +26,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.well_known import POD_BRIDGE
+from argosy._servers.pod_network import nft_counters
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import shapes
-from argosy.pod_network import nft_counters
 
 TABLE: Final = "argosy-faults"
 MARK_MASK: Final = 0xF3000000

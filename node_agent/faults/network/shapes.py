@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from typing import Final
 
+from argosy._kube.objects import durations
+from argosy._kube.objects.chaos import pod_faults
+from argosy._servers.shaping.shape import Chance, Shape
 from argosy.node_agent.faults.injection import Injection
-from argosy.objects import durations
-from argosy.objects.chaos import pod_faults
-from argosy.shaping.shape import Chance, Shape
 
 EXPIRY_GRACE_S: Final = 0.5
 MIN_OFFLOADED_BITS_PER_S: Final = 100_000_000

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 
 
 class Container(NamedTuple):

@@ -15,10 +15,10 @@ from typing import Final
 
 import msgspec
 
-from argosy.base.errors import describe_error
-from argosy.base.processes import read_start_ticks
-from argosy.files.open_files import open_descriptor, proc_fd_path
-from argosy.host import Host
+from argosy._base.errors import describe_error
+from argosy._base.files.open_files import open_descriptor, proc_fd_path
+from argosy._base.host import Host
+from argosy._base.processes import read_start_ticks
 from argosy.node_agent.faults.clock import skewer, vdso
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection

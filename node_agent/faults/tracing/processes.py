@@ -10,7 +10,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Final
 
-from argosy.base.processes import read_stat
+from argosy._base.processes import read_stat
 from argosy.node_agent.faults.tracing import ptrace
 from argosy.node_agent.faults.tracing.containers import Container, clean_path
 from argosy.node_agent.faults.volume.paths import MountNamespace

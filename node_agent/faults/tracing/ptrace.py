@@ -7,7 +7,7 @@ import os
 import struct
 from typing import Final, NamedTuple
 
-from argosy.base.syscalls import check_libc_result, libc
+from argosy._base.syscalls import check_libc_result, libc
 
 CONT: Final = 7
 DETACH: Final = 17

@@ -16,7 +16,7 @@ from typing import Final
 
 import msgspec
 
-from argosy.host import Host
+from argosy._base.host import Host
 from argosy.node_agent.faults.clock.skewer import Skewer
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.hit_counters import HitCounters

@@ -7,7 +7,7 @@ import functools
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from argosy.host import Rng
+from argosy._base.host import Rng
 from argosy.node_agent.faults.tracing import ptrace
 from argosy.node_agent.faults.tracing.containers import Container
 from argosy.node_agent.faults.volume import attributes, mistakes

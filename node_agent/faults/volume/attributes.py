@@ -13,11 +13,11 @@ from collections.abc import Callable, Iterator
 from pathlib import PurePosixPath
 from typing import Final
 
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.tracing import processes, ptrace
 from argosy.node_agent.faults.volume.paths import MountNamespace
 from argosy.node_agent.faults.volume.rules import ALLOCATE, Access
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
 
 MACHINE: Final = "x86_64"
 """The architecture whose `struct stat` is known."""

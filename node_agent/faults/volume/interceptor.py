@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.host import Host
+from argosy._base.host import Host
 from argosy.node_agent.faults.clock.skewer import Skewer
 from argosy.node_agent.faults.hit_counters import HitCounters
 from argosy.node_agent.faults.tracing import ptrace

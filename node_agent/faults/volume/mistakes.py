@@ -13,8 +13,8 @@ import struct
 from collections.abc import Callable
 from typing import Final
 
-from argosy.files.open_files import open_descriptor, proc_fd_path
-from argosy.host import Rng
+from argosy._base.files.open_files import open_descriptor, proc_fd_path
+from argosy._base.host import Rng
 from argosy.node_agent.faults.tracing import processes, ptrace
 from argosy.node_agent.faults.volume import calls
 from argosy.node_agent.faults.volume.rules import Mistake

@@ -6,11 +6,11 @@ import errno
 
 import msgspec
 
+from argosy._kube.objects import durations
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.faults.tracing.containers import clean_path, list_container_ids, list_containers
 from argosy.node_agent.faults.volume.rules import ALLOCATE, Mistake, Rule
-from argosy.objects import durations
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
 
 
 def build_rule(fault: JsonObject, pod: JsonObject) -> Rule:

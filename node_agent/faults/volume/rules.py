@@ -6,8 +6,8 @@ from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
+from argosy._kube.objects.chaos.path_globs import matches_glob
 from argosy.node_agent.faults.tracing.containers import Container
-from argosy.objects.chaos.path_globs import matches_glob
 
 ALLOCATE: Final = "allocate"
 """A method in addition to those of FUSE, which every access has that needs free space."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.images import keyring
 from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner
 from argosy.node_agent.runtime.interface import RegistryAuth
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.images.docker_config")
 

@@ -6,9 +6,13 @@ import asyncio
 import re
 from collections.abc import Callable, Sequence
 
-from argosy import logs
-from argosy.events import EventRecorder
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.durations import format_go_duration
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
 from argosy.node_agent.config import DEFAULT_PARALLEL_PULLS
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.images import keyring, loopback_hosts
@@ -17,10 +21,6 @@ from argosy.node_agent.pod.images.pull_records import PullRecords
 from argosy.node_agent.pod_spec.environment import SECRET_RESOURCE, ObjectGetter
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, SandboxConfig
 from argosy.node_agent.runtime.shield import continue_in_background
-from argosy.objects import meta
-from argosy.objects.durations import format_go_duration
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.images.image_manager")
 

@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Protocol
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime.interface import RegistryAuth
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 DEFAULT_REGISTRY = "docker.io"
 DOCKER_HUB_HOSTS = ("index.docker.io", "registry-1.docker.io", DEFAULT_REGISTRY)

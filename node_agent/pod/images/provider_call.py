@@ -15,13 +15,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import IO, Final
 
-from argosy import logs
-from argosy.base import syscalls
-from argosy.base.errors import describe_error
+from argosy._base import logs, syscalls
+from argosy._base.errors import describe_error
+from argosy._base.tasks import background
+from argosy._kube.objects import durations
 from argosy.node_agent.pod.images.provider_config import ProviderConfig
 from argosy.node_agent.runtime.interface import RegistryAuth
-from argosy.objects import durations
-from argosy.tasks import background
 
 log = logs.get("node_agent.pod.images.provider_call")
 

@@ -12,9 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import versions
-from argosy.config_file.documents import ConfigFileError, parse_documents, read_text
-from argosy.config_file.schema import (
+from argosy._base.config_file.documents import ConfigFileError, parse_documents, read_text
+from argosy._base.config_file.schema import (
     BooleanType,
     Field,
     ListType,
@@ -23,8 +22,9 @@ from argosy.config_file.schema import (
     ValidationReport,
     validate_value,
 )
-from argosy.objects import durations, names
-from argosy.objects.types import JsonObject
+from argosy._kube import versions
+from argosy._kube.objects import durations, names
+from argosy._kube.objects.types import JsonObject
 
 CONFIG_API_VERSIONS: Final = ("v1", "v1beta1", "v1alpha1")
 PROVIDER_API_VERSIONS: Final = tuple(

@@ -11,9 +11,13 @@ from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
-from argosy import logs
-from argosy.events import EventRecorder
-from argosy.host import Clock
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod.images import keyring, provider_call, provider_config
 from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner
@@ -22,10 +26,6 @@ from argosy.node_agent.pod.images.provider_config import ProviderConfig
 from argosy.node_agent.pod_spec.environment import ObjectGetter
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import RegistryAuth
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("node_agent.pod.images.providers")
 

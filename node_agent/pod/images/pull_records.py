@@ -16,11 +16,12 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 from urllib.parse import quote, unquote
 
-from argosy import logs, versions
-from argosy.files import atomic_file
+from argosy._base import logs
+from argosy._base.files import atomic_file
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner, repository_name
 from argosy.node_agent.runtime.interface import Image, Runtime
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.images.pull_records")
 

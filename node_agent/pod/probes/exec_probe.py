@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.node_agent.pod_spec.environment import expand_variables
 from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, Runtime, RuntimeFailure
-from argosy.objects.types import JsonObject
 
 MAX_OUTPUT_BYTES = 10 << 10
 _FROZEN = re.compile(r"container `\w+` is paused|cannot exec in a paused container")

@@ -6,11 +6,11 @@ import asyncio
 
 from google.protobuf.message import DecodeError
 
+from argosy._base.pb import health_pb2 as pb
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Channel, Code, Network, RpcError
 from argosy.node_agent.pod.probes.http_action import resolve_port
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
-from argosy.objects.types import JsonObject
-from argosy.pb import health_pb2 as pb
-from argosy.wire.rpc import Channel, Code, Network, RpcError
 
 HEALTH_CHECK_METHOD = "/grpc.health.v1.Health/Check"
 RECONNECT_DELAY_S = 1.0

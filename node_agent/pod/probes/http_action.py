@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import quote, urljoin, urlsplit
 
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, HttpError, HttpTimeout, Request, Response
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpClient, HttpError, HttpTimeout, Request, Response
 
 MAX_BODY_BYTES = 10 << 10
 MAX_REDIRECTS = 10

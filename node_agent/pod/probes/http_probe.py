@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpClient, HttpError
 from argosy.node_agent.pod.probes.http_action import build_request, send_with_redirects
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, HttpError
 
 
 async def probe_http(http: HttpClient, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:

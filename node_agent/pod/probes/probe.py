@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Protocol
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 
 class ProbeOutcome(Enum):

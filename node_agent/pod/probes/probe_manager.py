@@ -14,18 +14,18 @@ import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from argosy import logs
-from argosy.events import EventRecorder
-from argosy.host import Host
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
 from argosy.node_agent.pod.actions import ContainerHealth
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, Prober, ProbeResult, ProbeTarget
 from argosy.node_agent.pod.probes.probe_metrics import ProbeMetrics
 from argosy.node_agent.pod_spec.containers import container_field_path, is_sidecar
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("node_agent.pod.probes.probe_manager")
 

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._wire.metrics.histogram import Histogram
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
-from argosy.objects import meta
-from argosy.wire.histogram import Histogram
 
 _RESULTS: Final[Mapping[ProbeOutcome, str]] = {
     ProbeOutcome.SUCCESS: "successful",

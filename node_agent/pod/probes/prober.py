@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpClient
+from argosy._wire.rpc import Network
 from argosy.node_agent.pod.probes.exec_probe import probe_exec
 from argosy.node_agent.pod.probes.grpc_probe import probe_grpc
 from argosy.node_agent.pod.probes.http_probe import probe_http
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.node_agent.pod.probes.tcp_probe import probe_tcp
 from argosy.node_agent.runtime.interface import Runtime
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient
-from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.pod.probes.prober")
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming.http1 import describe_connection_error
 from argosy.node_agent.pod.probes.http_action import resolve_port
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
-from argosy.objects.types import JsonObject
-from argosy.streaming.http1 import describe_connection_error
 
 
 async def probe_tcp(action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:

@@ -9,6 +9,10 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.effective_resources import effective_resources
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.resources import POD_LEVEL, RESIZE_DEFERRED, RESIZE_INFEASIBLE, pod_level_amounts
 from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.resources import (
     PodCgroupLimits,
@@ -17,10 +21,6 @@ from argosy.node_agent.pod_spec.resources import (
     pod_total_nano,
     resource_quantity,
 )
-from argosy.objects import meta, quantity
-from argosy.objects.effective_resources import effective_resources
-from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import POD_LEVEL, RESIZE_DEFERRED, RESIZE_INFEASIBLE, pod_level_amounts
 
 Allocation = Mapping[str, JsonObject]
 """Resources by container name, and the pod's own under `POD_LEVEL`."""

@@ -10,18 +10,19 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from argosy import logs, versions
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.pod_qos import qos_class
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.resources import POD_LEVEL, RESIZE_IN_PROGRESS, RESIZE_INFEASIBLE, RESIZE_PENDING
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits, pod_limits
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import conditions, meta
-from argosy.objects.pod_qos import qos_class
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import POD_LEVEL, RESIZE_IN_PROGRESS, RESIZE_INFEASIBLE, RESIZE_PENDING
 
 log = logs.get("node_agent.pod.resize.resizer")
 

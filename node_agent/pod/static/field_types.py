@@ -8,12 +8,12 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding, ProtoField
-from argosy.config_file.documents import FieldPath
-from argosy.config_file.schema import ValidationReport, suggest_name
-from argosy.objects import quantity
-from argosy.objects.types import JsonObject
+from argosy._base.config_file.documents import FieldPath
+from argosy._base.config_file.schema import ValidationReport, suggest_name
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding, ProtoField
+from argosy._kube.objects import quantity
+from argosy._kube.objects.types import JsonObject
 
 _WANTED: Final[dict[FieldEncoding, tuple[tuple[type, ...], str]]] = {
     FieldEncoding.BOOL: ((bool,), "true or false"),

@@ -11,15 +11,15 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from argosy import versions
-from argosy.config_file.documents import FieldPath, decode_text, parse_documents
-from argosy.config_file.schema import ValidationReport
-from argosy.kinds.label_rules import validate_annotations, validate_labels
-from argosy.kinds.pod.api_references import first_referenced_resource
-from argosy.kinds.pod.pod import POD
+from argosy._base.config_file.documents import FieldPath, decode_text, parse_documents
+from argosy._base.config_file.schema import ValidationReport
+from argosy._kube import versions
+from argosy._kube.kinds.label_rules import validate_annotations, validate_labels
+from argosy._kube.kinds.pod.api_references import first_referenced_resource
+from argosy._kube.kinds.pod.pod import POD
+from argosy._kube.objects import meta, names
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.static.field_types import check_field_types
-from argosy.objects import meta, names
-from argosy.objects.types import JsonObject
 
 CONFIG_HASH_ANNOTATION: Final = "kubernetes.io/config.hash"
 UID_LENGTH: Final = 32

@@ -8,12 +8,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
-from argosy.host import Host
+from argosy._base.host import Host
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.node_agent.pod.status.reporter import PodStatusReporter
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from argosy.tasks import background
 
 STATUS_WRITE_TIMEOUT_S = 2.0
 """The longest that an unavailable API server may delay the pod's termination, and so its successor."""

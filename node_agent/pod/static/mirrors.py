@@ -10,14 +10,14 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Mapping
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.local_pod import TERMINAL_PHASES
 from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.static.mirrors")
 

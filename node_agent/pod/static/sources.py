@@ -15,11 +15,11 @@ from dataclasses import dataclass, replace
 from typing import Final, Protocol
 from urllib.parse import urlsplit
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import MAX_BODY_BYTES, HttpClient, HttpError, Request, parse_url, verifying_tls_context
 from argosy.node_agent.config import Config
 from argosy.node_agent.plugins.directory_watch import ENTRY_CHANGE_EVENTS, DirectoryWatch
-from argosy.objects.types import JsonObject
-from argosy.wire.http import MAX_BODY_BYTES, HttpClient, HttpError, Request, parse_url, verifying_tls_context
 
 log = logs.get("node_agent.pod.static.sources")
 
@@ -74,7 +74,7 @@ def _renewed(before: Manifest, data: bytes, source: str, node: str) -> Manifest:
 
     Call this in a thread, because it imports modules that are slow to load.
     """
-    from argosy.config_file.documents import ConfigFileError
+    from argosy._base.config_file.documents import ConfigFileError
     from argosy.node_agent.pod.static import manifest
 
     try:

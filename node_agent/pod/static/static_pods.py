@@ -11,7 +11,11 @@ import contextlib
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import ports
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.registration import NodeStatusManager
 from argosy.node_agent.pod.context import PodContext
@@ -21,10 +25,6 @@ from argosy.node_agent.pod.static.mirrors import MirrorPodReconciler
 from argosy.node_agent.pod.static.sources import Manifest, ManifestSource
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling import ports
 
 log = logs.get("node_agent.pod.static")
 

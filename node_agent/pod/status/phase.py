@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.restarts import RESTART_ALL_ACTION, matching_rule_action
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.actions import restart_policy, should_restart_on_exit
 from argosy.node_agent.pod_spec.containers import init_and_main_containers, is_sidecar
-from argosy.objects import meta
-from argosy.objects.restarts import RESTART_ALL_ACTION, matching_rule_action
-from argosy.objects.types import JsonObject
 
 
 def compute_phase(

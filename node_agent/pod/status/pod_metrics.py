@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod_spec.containers import is_sidecar
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 _TYPES: Final = {
     "initContainerStatuses": "init_container",

@@ -10,7 +10,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, meta, sandbox_addresses
+from argosy._kube.objects.pod_qos import qos_class
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.actions import is_initialized, should_restart_on_exit
 from argosy.node_agent.pod.status.phase import compute_phase
 from argosy.node_agent.pod.status.status_patch import RESIZE_CONDITIONS
@@ -24,10 +28,6 @@ from argosy.node_agent.runtime.interface import (
     Sandbox,
 )
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import conditions, meta, sandbox_addresses
-from argosy.objects.pod_qos import qos_class
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 ALL_RESTARTING_CONDITION = "AllContainersRestarting"
 LOST_CONTAINER_REASON = "ContainerStatusUnknown"

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy import logs
-from argosy.host import Host
-from argosy.kinds.gated_fields import without_disabled_status
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.kinds.gated_fields import without_disabled_status
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import PatchType, Resource
 from argosy.node_agent.pod.status.status_patch import apply_status, status_patch
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType, Resource
 
 log = logs.get("node_agent.pod.status.reporter")
 

@@ -5,10 +5,10 @@ The kubelet patches rather than updates, because the scheduler and readiness gat
 
 from __future__ import annotations
 
-from argosy.objects import meta
-from argosy.objects.merge_patch import create_merge_patch, is_equal_ignoring_nulls
-from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_PENDING
+from argosy._kube.objects import meta
+from argosy._kube.objects.merge_patch import create_merge_patch, is_equal_ignoring_nulls
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_PENDING
 
 _MERGED_LISTS = ("podIPs", "hostIPs")
 """Lists that must be replaced explicitly, because a strategic merge would only add to them."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize.allocation import allocation_from_spec
 from argosy.node_agent.pod.resize.resizer import PodResizer
@@ -13,8 +15,6 @@ from argosy.node_agent.pod.status.reporter import PodStatusReporter
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral, find_container
 from argosy.node_agent.runtime.interface import ContainerState, Sandbox
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MAX_POD_MESSAGE_BYTES = 12 << 10
 """The size limit of a pod's termination messages, which its containers share equally."""

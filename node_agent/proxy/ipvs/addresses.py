@@ -6,10 +6,10 @@ import ipaddress
 import json
 from dataclasses import dataclass
 
-from argosy.base.ip_families import IpFamily
+from argosy._base.ip_families import IpFamily
+from argosy._servers.pod_network import ipvs
 from argosy.node_agent.proxy.lb_announcer import is_balancer_address
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ip_family
-from argosy.pod_network import ipvs
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,8 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from argosy.base.ip_families import IpFamily
+from argosy._base.ip_families import IpFamily
+from argosy._servers.pod_network import ipvs
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy.iptables import PortsByService
 from argosy.node_agent.proxy.ipvs import rules, servers
@@ -20,7 +21,6 @@ from argosy.node_agent.proxy.ipvs.servers import Frontend, Listing, VirtualServe
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.nftables_rules import ServiceRules
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort, ip_family
-from argosy.pod_network import ipvs
 
 SYSCTLS: Final = {
     "ipv4/vs/conntrack": "1",  # Masquerading and NetworkPolicy need conntrack entries.

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from argosy.base.ip_families import IpFamily
+from argosy._base.ip_families import IpFamily
+from argosy._servers.pod_network import ipvs
 from argosy.node_agent.proxy import nftables_rules
 from argosy.node_agent.proxy.iptables_rules import MASQUERADE_MARK
 from argosy.node_agent.proxy.ipvs.servers import Frontend, external_frontends
 from argosy.node_agent.proxy.nftables_rules import MASQUERADE_MARK_STATEMENT, ServiceRules
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
-from argosy.pod_network import ipvs
 
 _FRONTEND_SETS: Final = ("virtual-servers", "cluster-ips", "masqueraded", "dropped", "dropped-from-outside")
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
-from argosy.base.ip_families import join_host_port
+from argosy._base.ip_families import join_host_port
 from argosy.node_agent.proxy.service_ports import ServicePort
 
 _PROTOCOLS: Final = ("TCP", "UDP", "SCTP")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy.informer import Informer
+from argosy._sdk.controllers.informer import Informer
 
 
 class LazyInformer:

@@ -12,16 +12,15 @@ import json
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from argosy import logs
-from argosy.base import pem
-from argosy.informer import Informer
+from argosy._base import logs, pem
+from argosy._kube.objects import conditions, meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.pod.machine_interfaces import VolumeError, WarningRecorder
 from argosy.node_agent.volumes.certificates.lazy_informer import LazyInformer
-from argosy.objects import conditions, meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.volumes.certificates.pod_certificates")
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.volumes.certificates.pod_certificates import PodCertificates
 from argosy.node_agent.volumes.certificates.trust_bundles import TrustBundles
-from argosy.objects.types import JsonObject
 
 
 class CertificateSources:

@@ -9,13 +9,13 @@ import asyncio
 import hashlib
 from typing import Final
 
-from argosy.base import pem
-from argosy.informer import Informer
+from argosy._base import pem
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.volumes.certificates.lazy_informer import LazyInformer
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
 
 SIGNER_INDEX: Final = "signer"
 SYNC_TIMEOUT_S: Final = 2.0

@@ -7,13 +7,13 @@ from __future__ import annotations
 import contextlib
 from typing import Final
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Code
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.volumes.csi.driver import CsiError
 from argosy.node_agent.volumes.csi.layout import VolumePaths
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.wire.rpc import Code
 
 NOT_ATTACHED_MESSAGE: Final = "the volume is not attached to this node yet"
 

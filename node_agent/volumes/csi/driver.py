@@ -6,10 +6,10 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy.host import Clock
+from argosy._base.host import Clock
+from argosy._base.pb import csi_pb2 as pb
+from argosy._wire.rpc import Code, Network, RpcError
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
-from argosy.pb import csi_pb2 as pb
-from argosy.wire.rpc import Code, Network, RpcError
 
 M = TypeVar("M", bound=Message)
 

@@ -8,17 +8,17 @@ import re
 from collections.abc import Callable
 from typing import Final
 
-from argosy import logs
-from argosy.informer import Informer
+from argosy._base import logs
+from argosy._base.pb import csi_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
+from argosy._wire.rpc import Network
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.volumes.csi.driver import CsiError, CsiNodeClient
 from argosy.node_agent.volumes.csi.node_info import NodeInfoPublisher
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.pb import csi_pb2 as pb
-from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.volumes.csi.drivers")
 

@@ -8,18 +8,18 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._base.pb import csi_pb2 as pb
+from argosy._kube.objects import conditions, meta, quantity, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Code
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.volumes.csi import pvc_resize
 from argosy.node_agent.volumes.csi.driver import CsiError, CsiNodeClient, NodeCapability
 from argosy.node_agent.volumes.csi.layout import VolumePaths
 from argosy.node_agent.volumes.csi.mount_spec import MountSpec
 from argosy.node_agent.volumes.csi.pvc_resize import NODE_RESIZE_IN_PROGRESS, NODE_RESIZE_STATES
-from argosy.objects import conditions, meta, quantity, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.pb import csi_pb2 as pb
-from argosy.wire.rpc import Code
 
 EXPANSION_NOT_REQUIRED_ANNOTATION: Final = "volume.kubernetes.io/node-expansion-not-required"
 INFEASIBLE_CODES: Final = (Code.INVALID_ARGUMENT, Code.OUT_OF_RANGE, Code.NOT_FOUND)

@@ -10,11 +10,11 @@ import asyncio
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.machine import NodeContext
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.volumes.csi.in_use")
 

@@ -24,10 +24,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
-from argosy.files import atomic_file
+from argosy._base import logs
+from argosy._base.files import atomic_file
+from argosy._kube.objects import storage
 from argosy.node_agent.volumes.csi.source import CSI_PLUGIN_DIR, POD_DEVICES_DIR, POD_VOLUMES_DIR
-from argosy.objects import storage
 
 log = logs.get("node_agent.volumes.csi.layout")
 

@@ -15,8 +15,12 @@ import os
 from collections.abc import Coroutine
 from typing import Any, Final
 
-from argosy import logs
-from argosy.files.mounts import is_mount_point
+from argosy._base import logs
+from argosy._base.files.mounts import is_mount_point
+from argosy._base.tasks import background
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Network
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.pod.machine_interfaces import VolumeLocation, WarningRecorder
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
@@ -30,10 +34,6 @@ from argosy.node_agent.volumes.csi.reconciler import ReconcilerDependencies, Vol
 from argosy.node_agent.volumes.csi.source import CSI_PLUGIN_DIR
 from argosy.node_agent.volumes.csi.usage import get_volume_stats
 from argosy.node_agent.volumes.source import VolumeContext
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
-from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.volumes.csi.manager")
 

@@ -13,15 +13,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._base.pb import csi_pb2 as pb
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.volumes.csi.driver import CsiError, NodeCapability
 from argosy.node_agent.volumes.csi.layout import VolumePaths
 from argosy.node_agent.volumes.source import VolumeContext, is_read_only
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.pb import csi_pb2 as pb
 
 VOLUME_CONTEXT_PREFIX: Final = "csi.storage.k8s.io/"
 DEFAULT_TOKEN_EXPIRATION_S: Final = 3600

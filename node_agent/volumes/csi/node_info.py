@@ -11,12 +11,12 @@ import json
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from argosy.client import Client
+from argosy._base.pb import csi_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.node_agent.volumes.csi.driver import CsiError
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.pb import csi_pb2 as pb
 
 NODE_ID_ANNOTATION: Final = "csi.volume.kubernetes.io/nodeid"
 MAX_WRITE_ATTEMPTS: Final = 5

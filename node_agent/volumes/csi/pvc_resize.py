@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.machine import NodeContext
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 NODE_RESIZE_IN_PROGRESS: Final = "NodeResizeInProgress"
 NODE_RESIZE_STATES: Final = ("NodeResizePending", NODE_RESIZE_IN_PROGRESS)

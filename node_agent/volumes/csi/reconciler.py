@@ -13,8 +13,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.pb import csi_pb2 as pb
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
@@ -27,9 +30,6 @@ from argosy.node_agent.volumes.csi.layout import VolumePaths
 from argosy.node_agent.volumes.csi.mount_spec import READ_WRITE_ONCE_POD, DriverInfo, MountSpec
 from argosy.node_agent.volumes.csi.publication import Publication
 from argosy.node_agent.volumes.ownership import apply_fs_group
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
-from argosy.pb import csi_pb2 as pb
 
 log = logs.get("node_agent.volumes.csi.keeper")
 

@@ -6,11 +6,11 @@ import asyncio
 import os
 from typing import TYPE_CHECKING, Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.volumes.source import VolumeContext
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.node_agent.volumes.csi.manager import CsiManager

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from argosy._base.pb import csi_pb2 as pb
 from argosy.node_agent.pod.machine_interfaces import FilesystemStats
 from argosy.node_agent.volumes.csi.driver import CsiNodeClient, NodeCapability
 from argosy.node_agent.volumes.csi.layout import VolumePaths
-from argosy.pb import csi_pb2 as pb
 
 
 async def get_volume_stats(driver: CsiNodeClient, paths: VolumePaths) -> FilesystemStats | None:

@@ -1,7 +1,7 @@
 """Freezes the node's pods for `argosy backup`, for as long as that command stays connected to a Unix socket.
 
 The kubelet does this because it can also suspend the probes and hold back new containers, and because it outlives a
-command that is killed. `argosy.base.freeze_protocol` describes the messages. None of this needs the API server.
+command that is killed. `argosy._base.freeze_protocol` describes the messages. None of this needs the API server.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from dataclasses import dataclass
 
-from argosy import logs
-from argosy.base import freeze_protocol as protocol
-from argosy.base.errors import describe_error
+from argosy._base import freeze_protocol as protocol
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime.process_starts import ProcessStarts
 from argosy.node_agent.volumes.local import stop_signals
 from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.node_volumes import READ_ONLY_SOURCES
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.volumes.local.backup_freeze")
 

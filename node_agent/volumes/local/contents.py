@@ -10,17 +10,17 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy import logs
-from argosy.base.errors import describe_error
-from argosy.client import Client
-from argosy.events import EventRecorder
-from argosy.host import Host
-from argosy.informer import Informer
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.host import Host
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.controllers.informer import Informer
+from argosy._sdk.controllers.work_queue import WorkQueue, run_workers
 from argosy.node_agent.volumes.local.copier import VolumeCopier
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.work_queue import WorkQueue, run_workers
 
 log = logs.get("node_agent.volumes.local.contents")
 

@@ -15,8 +15,8 @@ import shutil
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from argosy import logs
-from argosy.base.freeze_protocol import MAX_FREEZE_DURATION_S
+from argosy._base import logs
+from argosy._base.freeze_protocol import MAX_FREEZE_DURATION_S
 from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.local.tree_copy import TreeCopy
 

@@ -19,9 +19,9 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.base.freeze_protocol import FREEZE_TIMEOUT_S
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
+from argosy._base.freeze_protocol import FREEZE_TIMEOUT_S
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
 
 POLL_INTERVAL_S: Final = 0.005
 

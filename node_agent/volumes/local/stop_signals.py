@@ -14,8 +14,8 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Final
 
-from argosy.base.processes import read_stat
-from argosy.files import atomic_file
+from argosy._base.files import atomic_file
+from argosy._base.processes import read_stat
 
 JOURNAL: Final = "/run/argosy/stopped-pids"
 POLL_INTERVAL_S: Final = 0.005

@@ -21,7 +21,7 @@ import stat
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.files.open_files import (
+from argosy._base.files.open_files import (
     MIN_FILE_AGE_NS,
     PATH_ONLY_FLAGS,
     data_ranges,
@@ -30,7 +30,7 @@ from argosy.files.open_files import (
     open_descriptor,
     proc_fd_path,
 )
-from argosy.files.open_files import sync_file_system as _sync_file_system
+from argosy._base.files.open_files import sync_file_system as _sync_file_system
 
 FICLONE: Final = 0x40049409
 CHUNK_BYTES: Final = 16 << 20

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from functools import partial
 
-from argosy.objects import storage
-from argosy.scheduling.taints import OUT_OF_SERVICE
-from tests import csi_driver
+from argosy._kube.objects import storage
+from argosy._kube.scheduling.taints import OUT_OF_SERVICE
 from tests.advice import scenario
 from tests.advice.scenario import build, pod, pvc, report
 from tests.advice.tables.storage import MOUNT, USES_DATA, volume
 from tests.e2e.csi_driver_pod import build_driver_container, unregister_driver
+from tests.support import csi_driver
 
 Scenario = partial(scenario.Scenario, runs_alone=True)
 NAME = csi_driver.NAME

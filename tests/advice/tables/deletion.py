@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import base64
 
+from argosy._kube.objects.snapshots import PVC_AS_SOURCE_FINALIZER
 from argosy.control_plane.controllers.snapshot.crds import SNAPSHOT_CRDS
-from argosy.objects.snapshots import PVC_AS_SOURCE_FINALIZER
 from tests.advice.scenario import Scenario, build, deployment, in_spec, load, patch, pod, pvc, service
 from tests.advice.tables.extensions import CRD, CREATED
 from tests.advice.tables.networking import write_certificate

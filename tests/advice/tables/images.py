@@ -11,7 +11,7 @@ from argosy.deploy.images import oci
 from tests.advice import scenario
 from tests.advice.scenario import deployment, in_template, patch
 from tests.e2e.registry import HOST, HOST_NETNS, PASSWORD, PUBLIC_PORT, USER, Registry, RegistryClient, image
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 Scenario = partial(scenario.Scenario, rules="image.explain_image_error", about="deployment/web", runs_alone=True)
 PUBLIC, LATEST, PRIVATE = "public.test/shop:1", "public.test/inventory:latest", "private.test/shop:1"

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._kube.kinds.networking.ingress_ownership import CONTROLLER_NAME
 from argosy.control_plane.ingress.gateway.definitions import GATEWAY_API_CRDS
-from argosy.kinds.networking.ingress_ownership import CONTROLLER_NAME
 from tests.advice.scenario import Scenario, build, deployment, in_spec, load, patch, pod, report, service
 
 SERVICE = "service/web"

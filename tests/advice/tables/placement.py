@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from argosy.objects.storage import local_node_affinity
+from argosy._kube.objects.storage import local_node_affinity
 from tests.advice.scenario import (
     Scenario,
     build,

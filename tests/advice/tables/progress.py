@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.simulation.scenario import PROVISIONER
+from argosy._faults.simulation.scenario import PROVISIONER
 from tests.advice.scenario import (
     IMAGE,
     Scenario,

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import json
 
-from argosy.base.well_known import AUTOSCALER_PROBLEMS_ANNOTATION
+from argosy._base.well_known import AUTOSCALER_PROBLEMS_ANNOTATION
+from argosy._kube.objects import snapshots, storage
+from argosy._servers.pod_network import condition, third_party_cni
 from argosy.control_plane.autoscaler.vertical.vpa_crds import VPA_CRDS
 from argosy.control_plane.controllers.snapshot.crds import SNAPSHOT_CRDS
-from argosy.objects import snapshots, storage
-from argosy.pod_network import condition, third_party_cni
 from tests.advice.scenario import Scenario, build, deployment, in_template, pvc, report, template, workload
 from tests.advice.tables.extensions import CREATED, READY, SITE
 from tests.advice.tables.networking import ADDRESS, BACKEND, CLASS, INGRESS, ingress

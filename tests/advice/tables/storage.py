@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._faults.simulation.scenario import PROVISIONER
 from argosy.control_plane.controllers.snapshot.crds import SNAPSHOT_CRDS
-from argosy.simulation.scenario import PROVISIONER
 from tests.advice.scenario import Scenario, build, in_spec, patch, pod, pvc, report, workload
 
 DATA = "pvc/data"

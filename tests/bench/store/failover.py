@@ -6,9 +6,9 @@ import asyncio
 import contextlib
 import time
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Channel, RpcError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Channel, RpcError
 from tests.bench.bench import CannotMeasure, median
 from tests.bench.store.stores import EtcdCluster
 from tests.bench.table import Table, ratio

@@ -25,9 +25,9 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import RpcError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import RpcError
 from tests.bench import peers
 from tests.bench.bench import CannotMeasure, median, require_programs
 from tests.bench.store.stores import EtcdCluster

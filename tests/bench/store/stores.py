@@ -15,12 +15,12 @@ from pathlib import Path
 
 import yaml
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import RpcError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import RpcError
 from tests.bench import peers, usage
 from tests.bench.bench import CannotMeasure, python_command, require_programs, terminate
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 MEMBERS = 3
 

@@ -17,13 +17,13 @@ import random
 import re
 from dataclasses import dataclass
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._sdk.controllers.controller import Context, run_controllers
 from argosy.control_plane.autoscaler.clouds.provider import CloudProvider
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from argosy.control_plane.autoscaler.nodes.status import ScanReport, StatusRenderer
-from argosy.controller import Context, run_controllers
-from argosy.objects import conditions, meta
-from argosy.objects.times import rfc3339
 from tests.clouds.simulation import sdks
 from tests.clouds.simulation.model import Cloud, Fault, Group, Joins, Machine, Phase
 from tests.unit.control_plane.autoscaler.nodes_world import node, pod

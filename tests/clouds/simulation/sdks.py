@@ -11,9 +11,9 @@ from typing import Any
 
 import jmespath
 
+from argosy._faults.simulation.core.virtual import EPOCH_S
 from argosy.control_plane.autoscaler.clouds import aws, azure, gce
 from argosy.control_plane.autoscaler.nodes.provider import ProviderError
-from argosy.simulation.core.virtual import EPOCH_S
 from tests.clouds.simulation.model import MAX_SIZE, Cloud, Group, Joins, Machine, Operation, Phase, Refusal
 
 POOL_TAG = "k8s.io/cluster-autoscaler/node-template/label/pool"

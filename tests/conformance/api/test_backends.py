@@ -13,19 +13,19 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from argosy.client import Client
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
+from argosy._sdk.results import EventType
+from argosy._wire import pki
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Tls
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import real_host
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.sdk.results import EventType
-from argosy.wire import pki
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Tls
-from tests.ports import free_ports
-from tests.scene import scene
+from tests.support.ports import free_ports
+from tests.support.scene import scene
 
 BACKENDS = ["local", pytest.param("etcd", marks=pytest.mark.peer)]
 

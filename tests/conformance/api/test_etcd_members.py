@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.http2.network import Http2Network
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSyncer
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from tests.ports import free_ports
-from tests.scene import real_time, scene
+from tests.support.ports import free_ports
+from tests.support.scene import real_time, scene
 
 pytestmark = [
     pytest.mark.peer,

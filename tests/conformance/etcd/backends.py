@@ -15,15 +15,15 @@ from unittest import mock
 import pytest
 from google.protobuf.message import Message
 
+from argosy._base.host import SeededRng, real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Channel, Network, RpcError, wait_ready
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service import passwords
-from argosy.host import SeededRng, real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Channel, Network, RpcError, wait_ready
 from tests.conformance.etcd.member_process import CHEAP_SCRYPT_COST, MemberProcess, hash_passwords_cheaply
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 M = TypeVar("M", bound=Message)
 NAMES = ("local", "one", "three", "etcd")

@@ -3,9 +3,9 @@
 import contextlib
 from collections.abc import AsyncIterator
 
-from argosy.pb import etcd_pb2 as pb
+from argosy._base.pb import etcd_pb2 as pb
 from tests.conformance.etcd.backends import Api, Backend, expect_rpc_error
-from tests.scene import scene
+from tests.support.scene import scene
 
 DENIED = ("PERMISSION_DENIED", "etcdserver: permission denied")
 EMPTY_USER_ERROR = ("INVALID_ARGUMENT", "etcdserver: user name is empty")

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Channel, Code, RpcError, wait_ready
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Channel, Code, RpcError, wait_ready
 from tests.conformance.etcd.member_process import MemberProcess, ignore_fsync
-from tests.ports import free_ports
-from tests.scene import real_time, scene
+from tests.support.ports import free_ports
+from tests.support.scene import real_time, scene
 
 
 class Members:

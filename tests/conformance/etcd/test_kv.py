@@ -2,10 +2,10 @@
 
 import pytest
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Code
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Code
 from tests.conformance.etcd.backends import Api, Backend, expect_rpc_error
-from tests.scene import scene
+from tests.support.scene import scene
 
 Range = pb.RangeRequest
 

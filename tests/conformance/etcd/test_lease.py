@@ -3,9 +3,9 @@
 import asyncio
 from collections.abc import AsyncIterator
 
-from argosy.pb import etcd_pb2 as pb
+from argosy._base.pb import etcd_pb2 as pb
 from tests.conformance.etcd.backends import Api, Backend, expect_rpc_error
-from tests.scene import scene
+from tests.support.scene import scene
 
 NOT_FOUND = ("NOT_FOUND", "etcdserver: requested lease not found")
 

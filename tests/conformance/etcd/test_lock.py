@@ -5,10 +5,10 @@ from collections.abc import AsyncIterator
 
 from google.protobuf.message import Message
 
-from argosy.pb import election_pb2, etcd_pb2, lock_pb2
+from argosy._base.pb import election_pb2, etcd_pb2, lock_pb2
 from tests.conformance.etcd.backends import Api, expect_rpc_error
 from tests.conformance.etcd.test_lease import grant, revoke
-from tests.scene import scene
+from tests.support.scene import scene
 
 
 async def lock(api: Api, lease: int = 0) -> bytes:

@@ -14,13 +14,13 @@ from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.pki import CertificateAuthority
-from argosy.wire.rpc import Channel, Tls, wait_ready
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.pki import CertificateAuthority
+from argosy._wire.rpc import Channel, Tls, wait_ready
 from tests.conformance.etcd.member_process import MemberProcess
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 pytestmark = pytest.mark.skipif(shutil.which("etcdctl") is None, reason="Debian's etcd-client is not installed")
 WRITE_INTERVAL_S = 0.02

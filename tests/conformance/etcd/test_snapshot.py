@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.pb import etcd_pb2 as pb
+from argosy._base.pb import etcd_pb2 as pb
 from tests.conformance.etcd import backends
 from tests.conformance.etcd.backends import Api, Backend
 from tests.conformance.etcd.member_process import MemberProcess

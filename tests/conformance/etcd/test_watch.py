@@ -1,8 +1,8 @@
 """Tests etcd watches: ordering, history, filters, progress, compaction and several watches on one stream."""
 
-from argosy.pb import etcd_pb2 as pb
+from argosy._base.pb import etcd_pb2 as pb
 from tests.conformance.etcd.backends import Api, Backend
-from tests.scene import scene
+from tests.support.scene import scene
 
 Create = pb.WatchCreateRequest
 

@@ -11,10 +11,10 @@ import orjson
 import pytest
 import yaml
 
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.meta import copy
 from argosy.control_plane.apiserver.types.patch import JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, parse_patch
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
-from argosy.objects.errors import ApiError
-from argosy.objects.meta import copy
 
 Obj = dict[str, Any]
 Backend = Callable[[Obj, Path], Obj | None]

@@ -28,11 +28,11 @@ from argosy import (
     meta,
     real_host,
 )
-from argosy.election import LeaderElector, LeaseConfig
-from argosy.informer import InformerFactory
-from argosy.sdk.writing.partial_objects import reduce_to_metadata, without_mark
+from argosy._sdk.controllers.election import LeaderElector, LeaseConfig
+from argosy._sdk.controllers.informer import InformerFactory
+from argosy._sdk.writing.partial_objects import reduce_to_metadata, without_mark
 from tests.e2e.balanced import UPSTREAM, BalancedCluster
-from tests.scene import Body, scene
+from tests.support.scene import Body, scene
 
 GROUP = "client.example.com"
 SELF_REVIEW = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}

@@ -9,11 +9,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 
 from argosy import ApiError, Client, Informer, SyncClient, meta, real_host
-from argosy.sdk.transport import http_rules, rest_watch
+from argosy._sdk.transport import http_rules, rest_watch
 from tests.e2e.balanced import BalancedCluster
 from tests.e2e.balancer import Balancer
-from tests.scene import real_time, scene
-from tests.soak import SOAKING
+from tests.support.scene import real_time, scene
+from tests.support.soak import SOAKING
 
 LISTS = r"secrets\?(?!.*watch=)(?!fieldManager)"
 FORKING = """

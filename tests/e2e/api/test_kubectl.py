@@ -12,7 +12,7 @@ import pytest
 
 from argosy.testing import Cluster
 from tests.e2e import clients
-from tests.soak import SOAKING
+from tests.support.soak import SOAKING
 
 
 def _kubectl_binaries() -> tuple[str, ...]:

@@ -14,14 +14,14 @@ from pathlib import Path
 
 import pytest
 
-from argosy import versions
-from argosy.client import Client
-from argosy.kinds import KINDS
-from argosy.objects.errors import ApiError
+from argosy._kube import versions
+from argosy._kube.kinds import KINDS
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.testing import Cluster, CommandFailed
 from tests.e2e import namespaces
 from tests.root import ROOT
-from tests.scene import scene
+from tests.support.scene import scene
 
 EXAMPLES = ROOT / "deploy" / "examples" / "sdk"
 NAMESPACE = "sdk"

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.deploy.linux import netns
-from argosy.host import real_host
 from argosy.testing import Cluster
-from argosy.wire import pki
 from tests.e2e import lan, namespaces
 from tests.root import ROOT
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.objects import conditions, meta
+from argosy._kube.objects import conditions, meta
 from argosy.testing import Cluster
 
 WHOLE_YEAR = {"timezone": "UTC", "start": "0 0 1 1 *", "end": "59 23 31 12 *", "desiredReplicas": "2"}

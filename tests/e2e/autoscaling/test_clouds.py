@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.testing import Cluster
-from argosy.wire import pki
 from tests.clouds.aws import ZONE
 from tests.e2e import cloud
 from tests.e2e.cloud import GROUP, CloudSite

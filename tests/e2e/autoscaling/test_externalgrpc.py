@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, read_provider_snapshot
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.host import real_host
 from argosy.testing import Cluster
 
 pytestmark = pytest.mark.soak

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.objects import meta
+from argosy._kube.objects import meta
 from argosy.testing import Cluster
 from tests.root import ROOT
 

@@ -13,19 +13,19 @@ from pathlib import Path
 
 import pytest
 
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Channel
 from argosy.deploy.lifecycle.store.member_calls import client_tls, member_addresses
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, run
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Channel
 from tests.root import ROOT
 from tests.sim.administration import steps
 from tests.sim.administration.model import Model
 from tests.sim.administration.runner import run_plan
-from tests.soak import choose_seeds
+from tests.support.soak import choose_seeds
 
 SOAK_SEEDS, SOAK_LENGTH = choose_seeds(6, otherwise=1), 12
 SIMULATED_ONLY = (steps.Import, steps.Stop, steps.Wait)

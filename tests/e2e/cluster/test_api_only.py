@@ -14,13 +14,13 @@ from pathlib import Path
 import jwt
 import pytest
 
-from argosy.base import well_known
-from argosy.recording import file
+from argosy._base import well_known
+from argosy._diagnosis.recording import file
 from argosy.testing import run
 from tests.e2e import clients
-from tests.external_signer import FakeSigner
-from tests.oidc_issuer import run_issuer
-from tests.ports import free_ports, own_port_fixture
+from tests.support.external_signer import FakeSigner
+from tests.support.oidc_issuer import run_issuer
+from tests.support.ports import free_ports, own_port_fixture
 
 UNSHARE_COMMAND = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
 NAME = f"api-{os.getpid()}"

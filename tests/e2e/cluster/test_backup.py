@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.scheduling import lost_volumes
 from argosy.deploy.images import oci
-from argosy.scheduling import lost_volumes
 from argosy.testing import Cluster
 from tests.e2e.cluster.test_docs import ETCD_PAGE
 from tests.pages.reader import reader_environment, run_page

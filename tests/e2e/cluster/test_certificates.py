@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealClock
+from argosy._wire import pki
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealClock
 from argosy.testing import Cluster, leftovers
-from argosy.wire import pki
 from tests.e2e import live_files
 
 CERTIFICATE_LIFETIME_S = 50.0

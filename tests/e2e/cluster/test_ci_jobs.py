@@ -22,8 +22,8 @@ from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.nodes.node import NODE_PKI_DIR
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import MAX_CLUSTER_NAME_LENGTH, Layout
-from tests.action_runner import Job
 from tests.root import ROOT
+from tests.support.action_runner import Job
 
 NAME = f"test-{os.getpid()}-python-3.11-".ljust(MAX_CLUSTER_NAME_LENGTH, "x")
 """A name of the maximum length, like that of a matrix job."""

@@ -6,7 +6,7 @@ import urllib.request
 
 from argosy.deploy.linux import netns
 from argosy.testing import Cluster
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 SYSTEM = ("-n", "kube-system")
 

@@ -23,17 +23,17 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealRng
 from argosy.deploy.images import oci
-from argosy.host import RealRng
 from tests.crash import scenarios
 from tests.crash.sites import Site
 from tests.crash.sweep import Scenario, sweep
 from tests.e2e import machines
 from tests.e2e.pods.test_images import build_sleeping_pod
-from tests.ports import free_ports
-from tests.soak import SOAKING
 from tests.stored import FORMATS, extract_archive, write
 from tests.stored.reservation import reserve_cluster
+from tests.support.ports import free_ports
+from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a real cluster needs root")
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.host import RealRng
+from argosy._base.host import RealRng
 from tests.damaged_files.damage import Damage
 from tests.root import ROOT
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 import pytest
 import yaml
 
-from argosy.objects import snapshots
+from argosy._kube.objects import snapshots
 from argosy.testing import Cluster
 from tests.e2e import clients
 from tests.root import ROOT

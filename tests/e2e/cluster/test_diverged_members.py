@@ -11,11 +11,11 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
+from argosy._base.host import real_host
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.layout import Layout
 from argosy.etcd.state.key_version import KeyVersion
 from argosy.etcd.storage import snapshot
-from argosy.host import real_host
 from argosy.testing import Cluster, CommandFailed, run
 from tests.e2e import clients
 from tests.e2e.cluster.test_backup import make_restore_target

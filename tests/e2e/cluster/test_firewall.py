@@ -16,9 +16,9 @@ from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.testing import Cluster
-from tests import firewalls
 from tests.e2e import clients, planes
 from tests.e2e.machines import ARGOSY, Machine, create_machines, deployment
+from tests.support import firewalls
 
 REPAIR_TIMEOUT_S = 5.0
 HOST_PORT = 8088

@@ -15,16 +15,16 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from argosy.base.component_pods import image_name
-from argosy.base.well_known import VXLAN_DEVICE
+from argosy._base.component_pods import image_name
+from argosy._base.host import RealClock
+from argosy._base.well_known import VXLAN_DEVICE
+from argosy._wire import pki
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux.polling import wait_until
-from argosy.host import RealClock
 from argosy.testing import Cluster, CommandFailed
-from argosy.wire import pki
-from tests import firewalls
 from tests.e2e import clients, live_files
 from tests.e2e.machines import GATEWAY, Machine, create_machines, deployment
+from tests.support import firewalls
 
 SERVER, FIRST, SECOND = 1, 2, 3
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.ip_families import ip_family, join_host_port
+from argosy._base.ip_families import ip_family, join_host_port
 from argosy.deploy.linux import netns
 from tests.e2e import clients, planes
 from tests.e2e.machines import Machine, create_machines, deployment

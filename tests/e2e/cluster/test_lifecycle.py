@@ -17,11 +17,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.base import well_known
+from argosy._base import well_known
+from argosy._base.host import RealRng
 from argosy.cli import main
 from argosy.deploy.linux import locks, netns
 from argosy.deploy.spec.layout import KUBELET_PORT
-from argosy.host import RealRng
 from argosy.testing import Cluster, CommandFailed, run
 from tests.e2e import host, lan
 from tests.e2e.conftest import command_in_node

@@ -17,7 +17,7 @@ from argosy.deploy.images.pull_cache import blobs
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, Layout
 from argosy.testing import Cluster
 from tests.e2e.registry import HOST_NETNS, PASSWORD, USER, Registry, RegistryClient, image
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 KIND = """
 kind: Cluster

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.objects import snapshots
-from argosy.scheduling import lost_volumes
+from argosy._kube.objects import snapshots
+from argosy._kube.scheduling import lost_volumes
 from argosy.testing import Cluster
 from tests.e2e import clients
 from tests.e2e.cluster.test_backup import CLAIM, WRITER, make_restore_target

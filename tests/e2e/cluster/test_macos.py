@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.linux.polling import wait_until
-from tests.ports import free_ports, own_port_fixture
 from tests.root import ROOT
+from tests.support.ports import free_ports, own_port_fixture
 
 pytestmark = pytest.mark.soak
 
@@ -63,7 +63,7 @@ def test_an_api_only_cluster_keeps_its_objects_across_a_restart(home: Path) -> N
     finally:
         run("argosy", "down", *name)
     assert not (home / "argosy/clusters/macos").exists()
-    logs = "".join(path.read_text() for path in (home / "argosy/logs/macos").glob("*") if path.is_file())
+    logs = "".join(path.read_text() for path in (home / "argosy/_base/logs/macos").glob("*") if path.is_file())
     assert [line for line in logs.splitlines() if "Traceback" in line or "macOS has no" in line] == []
 
 

@@ -18,7 +18,7 @@ import pytest
 from dnslib import DNSRecord
 from prometheus_client.parser import text_string_to_metric_families
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.deploy.spec.layout import etcd_ip
 from argosy.testing import Cluster
 from tests.e2e import web

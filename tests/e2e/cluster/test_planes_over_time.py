@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.http2.network import Http2Network
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.lifecycle.store.control_planes import ControlPlaneMachine
 from argosy.deploy.lifecycle.store.member_calls import client_tls
 from argosy.deploy.lifecycle.store.store_reader import EtcdReader
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.cluster import require_config
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http2.network import Http2Network
 from tests.e2e import clients
 from tests.e2e.machines import ARGOSY, Machine, create_machines
 from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments, wait_for_endpoints

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import well_known
+from argosy._base import well_known
+from argosy._diagnosis.recording import file
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import list_clusters
 from argosy.deploy.spec.layout import Layout
-from argosy.recording import file
 from argosy.testing import leftovers
 from tests.e2e.commands import run
 

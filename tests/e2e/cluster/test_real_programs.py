@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.testing import Cluster
-from argosy.wire import pki
 from tests.e2e import python_pod, web
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(600)]

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy._diagnosis.recording import file
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
-from argosy.recording import file
 from argosy.testing import Cluster
 from tests.e2e import namespaces
 from tests.e2e.commands import run

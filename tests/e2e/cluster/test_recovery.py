@@ -12,11 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealClock, real_host
+from argosy._wire import pki
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.linux.polling import wait_until
-from argosy.host import RealClock, real_host
-from argosy.wire import pki
-from tests.clock import ManualClock
 from tests.e2e import clients
 from tests.e2e.cluster.test_planes import ENCRYPTION_CONFIG
 from tests.e2e.cluster.test_planes_over_time import CLAIM, POD, wait_for_volume_data, wipe_machine
@@ -29,12 +28,13 @@ from tests.e2e.planes import (
     create_join_arguments,
     wait_for_endpoints,
 )
+from tests.support.clock import ManualClock
 
 pytestmark = pytest.mark.soak
 
 WITH_SHIFTED_CLOCK = """
 import sys, time
-from argosy import host
+from argosy._base import host
 shift_s = float(sys.argv.pop(1))
 host.RealClock.now = staticmethod(lambda: time.time() + shift_s)
 from argosy.cli import app

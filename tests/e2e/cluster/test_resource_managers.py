@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.well_known import IMPORT_ROOT
+from argosy._base.pb import pod_resources_pb2 as pb
+from argosy._base.well_known import IMPORT_ROOT
+from argosy._wire.grpc_network import GrpcNetwork
 from argosy.node_agent.topology.layout import parse_cpuset
-from argosy.pb import pod_resources_pb2 as pb
 from argosy.testing import Cluster
-from argosy.wire.grpc_network import GrpcNetwork
-from tests import device_plugin
 from tests.e2e.python_pod import python_mounts
+from tests.support import device_plugin
 
 NODE, RESOURCE, FOLDER = "node-1", "example.com/zero", "/var/lib/kubelet/device-plugins"
 CPUS = frozenset(os.sched_getaffinity(0))

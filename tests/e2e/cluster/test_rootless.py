@@ -18,12 +18,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.deploy.images import oci
 from argosy.deploy.linux.polling import wait_until
 from argosy.testing import run
 from tests.e2e import clients
-from tests.ports import free_ports, own_port_fixture
+from tests.support.ports import free_ports, own_port_fixture
 
 UID = 50_000 + os.getpid() % 10_000
 FIRST_SUBORDINATE_ID = UID * 65536 % (1 << 31)

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.objects import meta
 from argosy.deploy.spec import addon_objects
-from argosy.objects import meta
 from argosy.testing import Cluster
 from tests.root import ROOT
 from tests.stored import FORMATS, extract_archive, write

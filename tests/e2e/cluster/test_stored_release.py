@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.well_known import STATE_ROOT, TEMPLATES_DIR
+from argosy._base.host import architecture
+from argosy._base.well_known import STATE_ROOT, TEMPLATES_DIR
 from argosy.deploy.images.store import entries
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.spec.layout import Layout
-from argosy.host import architecture
 from argosy.testing import Cluster, run
 from tests.stored import IMAGES, RELEASES
 from tests.stored.reservation import lock_name

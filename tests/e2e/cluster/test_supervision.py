@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.base.processes import read_start_ticks
-from argosy.base.well_known import SAFE_PATH_ENV
+from argosy._base.processes import read_start_ticks
+from argosy._base.well_known import SAFE_PATH_ENV
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealRng
 from argosy.deploy.lifecycle.templates import directory
-from argosy.host import RealRng
 
 TESTS = """
 from pathlib import Path

@@ -16,20 +16,20 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import well_known
+from argosy._base import well_known
+from argosy._base.host import RealClock, RealRng, architecture
 from argosy.deploy.images import builtin, oci
 from argosy.deploy.lifecycle.bring_up import StartupTimeoutError
 from argosy.deploy.lifecycle.templates import directory, workloads
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.cluster import list_clusters, require_config
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealClock, RealRng, architecture
 from argosy.testing import Cluster, CommandFailed, run
 from tests.e2e.registry import RegistryClient, image
-from tests.ports import free_ports
-from tests.programs import require_root
 from tests.stored import TEMPLATES, write_backup
 from tests.stored.write_template import LEASE
+from tests.support.ports import free_ports
+from tests.support.programs import require_root
 
 IMAGE = "docker.io/library/templated:1"
 SCRIPT = "trap exit TERM; echo start >> /data/log; (sleep 2; httpd -f -p 8080 -h /data) & wait"

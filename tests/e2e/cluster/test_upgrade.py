@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy import versions
+from argosy._kube import versions
 from argosy.testing import Cluster, CommandFailed
 from tests.root import ROOT
 

@@ -6,8 +6,8 @@ import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
-from argosy.objects.times import parse_rfc3339
+from argosy._base.well_known import SKIP_DELETION_DELAY_ANNOTATION
+from argosy._kube.objects.times import parse_rfc3339
 from argosy.testing import Cluster
 
 NAMESPACE = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "app"}}

@@ -40,7 +40,7 @@ import subprocess
 
 PROGRAM = '''
 import asyncio, sys
-from argosy.client import Client
+from argosy._sdk.client import Client
 
 async def main():
     async with Client.from_kubeconfig(sys.argv[1]) as client:
@@ -208,11 +208,11 @@ def test_a_checkout_without_symlinks_builds_the_same_wheel(checkout: Path, wheel
 
 
 def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk: Path) -> None:
-    assert {"argosy/py.typed", "argosy/pb/api_pb2.pyi", "argosy/deploy/examples/api-server.yaml"} <= set(
+    assert {"argosy/py.typed", "argosy/_base/pb/api_pb2.pyi", "argosy/deploy/examples/api-server.yaml"} <= set(
         contents(wheel)
     )
     assert {"argosy/proto/argosy/v1/api.proto", "argosy/typed/handles.pyi"} <= set(contents(wheel))
-    assert {"argosy/ui/built/page.js", "argosy/ui/built/page.css"} <= set(contents(wheel))
+    assert {"argosy/_diagnosis/ui/built/page.js", "argosy/_diagnosis/ui/built/page.css"} <= set(contents(wheel))
     (packages,) = sdk.parent.glob("lib/python*/site-packages")
     own = {path.name for path in packages.iterdir() if not path.is_symlink() and path.name != "__pycache__"}
     version = wheel.name.split("-")[1]
@@ -229,8 +229,8 @@ def test_the_sdk_needs_no_server(sdk: Path, tmp_path: Path) -> None:
     program = f"""
 import argosy, importlib.util, sys
 assert argosy.__path__[0].startswith({str(sdk.parent)!r}), argosy.__path__
-import argosy.client, argosy.sdk.connection, argosy.controller, argosy.discovery, argosy.election, argosy.sdk.watch
-import argosy.informer, argosy.sdk.pods, argosy.wire.grpc_client, argosy.kinds
+import argosy._sdk.client, argosy._sdk.connection, argosy._sdk.controllers.controller, argosy._sdk.discovery, argosy._sdk.controllers.election, argosy._sdk.watch
+import argosy._sdk.controllers.informer, argosy._sdk.pods, argosy._wire.grpc_client, argosy._kube.kinds
 there = [name for name in {SERVERS_ONLY!r} if importlib.util.find_spec(name)]
 assert not there, there
 """

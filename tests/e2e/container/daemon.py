@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from argosy.base.well_known import cache_dir
+from argosy._base.well_known import cache_dir
 from argosy.deploy.linux import cgroups
 from argosy.deploy.linux.polling import wait_until
 

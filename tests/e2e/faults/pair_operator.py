@@ -21,7 +21,7 @@ with open(os.environ["KUBECONFIG"], encoding="utf-8") as file:
 if text.startswith("{"):
     config = json.loads(text)
 else:
-    from argosy import yaml_io
+    from argosy._base import yaml_io
 
     config = yaml_io.load_kubeconfig(text.encode())
 cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 import pytest
 
 from argosy import ApiWarning, Client
+from argosy._diagnosis.recording.file import read_recording
 from argosy.chaos import FaultError, FaultNeverFired
-from argosy.recording.file import read_recording
 from argosy.testing import Cluster, CommandFailed, clusters, fixtures
 from tests.e2e import clients
 from tests.e2e.commands import run

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import json
 
-from argosy.client import Client
+from argosy._sdk.client import Client
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Tls
 from argosy.testing import Cluster
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Tls
 from tests.e2e import lan
 from tests.e2e.stream import WriteStream
 

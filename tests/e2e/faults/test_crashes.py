@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
 from argosy.testing import Cluster
 from tests.e2e.conftest import DemoApp
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.chaos_mesh.api import PAUSE_ANNOTATION
+from argosy._kube.chaos_mesh.api import PAUSE_ANNOTATION
 from argosy.testing import Cluster
 from tests.root import ROOT
 

@@ -16,10 +16,10 @@ from xml.etree import ElementTree
 
 import pytest
 
-from argosy.recording.file import read_recording
-from argosy.recording.history import resolve_patches
-from argosy.ui.story.story import TimelineBuilder
-from tests.ports import free_ports
+from argosy._diagnosis.recording.file import read_recording
+from argosy._diagnosis.recording.history import resolve_patches
+from argosy._diagnosis.ui.story.story import TimelineBuilder
+from tests.support.ports import free_ports
 
 OPERATOR = shlex.join([sys.executable, str(Path(__file__).with_name("pair_operator.py"))])
 PAIR = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web, labels: {pair: 'yes'}}\n"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.explore.project.host import can_create_namespaces
+from argosy._faults.explore.project.host import can_create_namespaces
 
 CRD = """
 apiVersion: apiextensions.k8s.io/v1

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.history.play import run_seed
-from tests.soak import choose_seeds
+from tests.support.soak import choose_seeds
 
 SOAK_SEEDS = [pytest.param(seed, marks=pytest.mark.soak) for seed in choose_seeds(200, otherwise=0) if seed != 1]
 ACK_BEFORE_FSYNC_PATCH = """

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Client
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, run
@@ -21,8 +21,8 @@ from tests.e2e import namespaces
 from tests.e2e.conftest import ROOT, DemoApp
 from tests.e2e.faults.test_store import etcdctl, leader
 from tests.e2e.stream import WriteStream
-from tests.scene import scene
-from tests.soak import SOAKING
+from tests.support.scene import scene
+from tests.support.soak import SOAKING
 
 NAMESPACE = "chaos"
 IMAGE = "busybox:1.35"

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from argosy.recording import file
+from argosy._diagnosis.recording import file
+from argosy._diagnosis.ui import page as pages
 from argosy.testing import Cluster
-from argosy.ui import page as pages
 from tests.page.browser import (
     WIDTHS,
     argosy_ui,

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.objects.chaos import pod_faults
+from argosy._kube.objects.chaos import pod_faults
 from argosy.testing import Cluster, run
 from argosy.testing.lapses import check_lapses
 from tests.e2e import commands
 from tests.e2e.machines import create_machines
-from tests.fault_matrix import CASES, DISTURBANCES, Matrix
+from tests.support.fault_matrix import CASES, DISTURBANCES, Matrix
 
 ONE_OF_EACH_MECHANISM = ("partition", "peer", "dns", "pause", "memory", "io-error", "clock", "http-abort")
 

@@ -21,10 +21,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.files import unpack_markers
 from argosy.deploy.images import oci
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.layout import Layout
-from argosy.files import unpack_markers
 from argosy.testing import Cluster
 from tests.e2e.faults.conftest import MEMBERS
 from tests.e2e.registry import HOST, PUBLIC_PORT, Registry, image

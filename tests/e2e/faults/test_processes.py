@@ -10,16 +10,16 @@ from typing import Any
 
 import yaml
 
-from argosy.deploy.chaos import delay_relay_processes, links
+from argosy._kube.objects.times import parse_rfc3339
+from argosy.deploy.faults import delay_relay_processes, links
 from argosy.deploy.linux import netns
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.layout import Layout
-from argosy.objects.times import parse_rfc3339
 from argosy.testing import Cluster, run
 from tests.e2e.commands import run_in_sequence
 from tests.e2e.faults.test_control_planes import deployment
 from tests.e2e.stream import WriteStream
-from tests.processes import state
+from tests.support.processes import state
 
 
 def lease(cluster: Cluster, name: str) -> dict[str, Any]:

@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.chaos.verdict.changes.user_step import OPERATOR_SETTLE_S
-from argosy.deploy.chaos.verdict.result import ChaosTestResult
-from argosy.objects import meta
+from argosy._faults.chaos_test.changes.user_step import OPERATOR_SETTLE_S
+from argosy._faults.chaos_test.result import ChaosTestResult
+from argosy._kube.objects import meta
 from argosy.testing import Cluster
 from tests.e2e import namespaces
 from tests.root import ROOT
 from tests.small_servers.base import PORT, Server, Store
 from tests.small_servers.catalog import SERVERS
 from tests.small_servers.expectations import check_verdict, choose_options, list_targets
-from tests.soak import choose_seeds
+from tests.support.soak import choose_seeds
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(1200)]
 

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.processes import read_start_ticks
+from argosy._base.host import real_host
+from argosy._base.processes import read_start_ticks
+from argosy._wire import pki
 from argosy.deploy.spec.layout import Layout
-from argosy.host import real_host
 from argosy.testing import Cluster, run
-from argosy.wire import pki
 from tests.e2e import lan
 from tests.e2e.faults.conftest import MEMBERS, disk_recording_flags
 from tests.e2e.stream import WriteStream

@@ -13,7 +13,7 @@ from argosy.deploy.spec import cluster as configuration
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, CommandFailed, run
 from tests.e2e import web
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 KIND = """
 kind: Cluster

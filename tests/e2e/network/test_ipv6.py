@@ -14,15 +14,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.base.ip_families import first_in_family, format_url_host, ip_family, join_host_port
+from argosy._base.ip_families import first_in_family, format_url_host, ip_family, join_host_port
+from argosy._kube.objects.load_balancer import assigned_node
 from argosy.deploy.linux import netns
-from argosy.objects.load_balancer import assigned_node
 from argosy.testing import Cluster, run
 from tests.e2e import web
 from tests.e2e.cluster.test_docs import IPV6_PAGE
 from tests.pages.reader import reader_environment, run_page
-from tests.ports import free_ports
 from tests.root import ROOT
+from tests.support.ports import free_ports
 
 NODE_PORT, HOST_PORT = 30080, 8081
 SHAPES = {

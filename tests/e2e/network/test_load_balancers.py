@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from argosy.objects.load_balancer import CLEANUP_FINALIZER, SOURCE_RANGES_ANNOTATION, assigned_node
+from argosy._kube.objects.load_balancer import CLEANUP_FINALIZER, SOURCE_RANGES_ANNOTATION, assigned_node
 from argosy.testing import Cluster, run
 from tests.e2e import lan, web
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy.client import Client
+from argosy._sdk.client import Client
 from argosy.testing import Cluster
 from tests.e2e import web
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.ip_families import format_url_host, ip_family
-from argosy.base.well_known import VXLAN_DEVICE
+from argosy._base.ip_families import format_url_host, ip_family
+from argosy._base.well_known import VXLAN_DEVICE
 from argosy.deploy.spec.layout import address_in_family
 from argosy.testing import Cluster, run
 from tests.e2e import clients, lan, web

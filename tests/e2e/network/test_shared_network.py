@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.well_known import LOGS_ROOT, STATE_ROOT
+from argosy._base.well_known import LOGS_ROOT, STATE_ROOT
 from argosy.deploy.linux.polling import wait_until
 
 pytestmark = [pytest.mark.soak, pytest.mark.skipif(not shutil.which("dockerd"), reason="needs Debian's docker.io")]

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from argosy import Operator, Reconciler
-from argosy.operators.object_writer import ObjectWriter
-from argosy.operators.term import Term
+from argosy._sdk.operators.object_writer import ObjectWriter
+from argosy._sdk.operators.term import Term
 from tests.e2e.operators.widgets import Widget
 
 

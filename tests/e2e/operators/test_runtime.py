@@ -10,8 +10,8 @@ import pytest
 from argosy import CustomResource, LeadershipLost, Operator, Reconciler
 from argosy.testing import Cluster
 from tests.e2e.operators.widgets import Widget, WidgetSpec, create, fetch, install, running, status
-from tests.ports import free_ports
 from tests.root import ROOT
+from tests.support.ports import free_ports
 
 LEADS = 'leader_election_master_status{name="signing"}'
 WITHOUT_SIGNAL_HANDLERS = """

@@ -7,10 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from argosy import AdmissionRequest, ApiError, Client, CustomResource, Denied, Model, Operator, Reconciler, real_host
-from argosy.operators.webhooks.certificates import ServingCertificate
-from argosy.operators.webhooks.configurations import Endpoint
+from argosy._sdk.operators.webhooks.certificates import ServingCertificate
+from argosy._sdk.operators.webhooks.configurations import Endpoint
+from argosy._wire import pki
 from argosy.testing import Cluster
-from argosy.wire import pki
 from tests.e2e.operators.widgets import Running, Widget, change, create, fetch, install, running
 
 DAY_S = 86400.0

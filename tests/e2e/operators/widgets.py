@@ -13,7 +13,7 @@ from typing import Any
 
 from argosy import Client, Condition, CustomResource, Host, JsonObject, Model, Operator, OperatorOptions
 from argosy.testing import Cluster
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 
 class WidgetSpec(Model):

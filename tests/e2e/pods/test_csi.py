@@ -8,9 +8,9 @@ from collections.abc import Iterator
 import pytest
 
 from argosy.testing import Cluster
-from tests import csi_driver
 from tests.e2e import namespaces
 from tests.e2e.csi_driver_pod import KUBELET, build_driver_container, unregister_driver
+from tests.support import csi_driver
 
 SPACE, NODE = "csi-e2e", "node-2"
 Json = dict

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import architecture
 from argosy.deploy.images import oci
-from argosy.host import architecture
 from argosy.testing import Cluster
 from tests.e2e.registry import PASSWORD, PRECONFIGURED_PORT, USER, Registry, image
-from tests.image_archives import docker_archive, pulled_archive
+from tests.support.image_archives import docker_archive, pulled_archive
 
 NODE = "node-1"
 

@@ -15,18 +15,18 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from argosy.base import pem
-from argosy.client import Client
+from argosy._base import pem
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.resource import PatchType, Resource
+from argosy._sdk.results import EventType
 from argosy.node_agent.volumes.certificates.keys import generate_key_and_request
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType, Resource
-from argosy.sdk.results import EventType
 from argosy.testing import Cluster
 from tests.e2e.pods import mutual_tls
 from tests.e2e.python_pod import python_mounts
-from tests.pod_signer import (
+from tests.support.pod_signer import (
     PATH_ANNOTATION,
     SIGNER,
     PodSigner,

@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 import pytest
 
-from argosy import discovery
-from argosy.client import Client
+from argosy._diagnosis.why import Explanation, Finding, live
+from argosy._sdk import discovery
+from argosy._sdk.client import Client
 from argosy.testing import Cluster, run
-from argosy.why import Explanation, Finding, live
 from tests.e2e.cluster.test_api_only import UNSHARE_COMMAND
 from tests.e2e.conftest import EXAMPLES
 from tests.pages.reader import reader_environment

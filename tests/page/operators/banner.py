@@ -1,6 +1,6 @@
 """An operator that creates its ConfigMap and never updates it."""
 
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
 from tests.page.operators.websites import ALLOW_ALL, CONFIG_MAPS, Websites, website
 
 

@@ -1,7 +1,7 @@
 """An operator with two controllers that both set a Deployment's replicas."""
 
-from argosy.controller import Context, Controller
-from argosy.objects import meta
+from argosy._kube.objects import meta
+from argosy._sdk.controllers.controller import Context, Controller
 from tests.page.operators.websites import ALLOW_ALL, DEPLOYMENTS, WEBSITES, Websites, website
 
 

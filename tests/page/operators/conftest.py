@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.client import Client
-from argosy.controller import Context, run_controllers
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.controller import Context, run_controllers
 from argosy.testing import Cluster
 from tests.root import ROOT
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.controller import Context, Controller, ResourceName
-from argosy.objects import meta
+from argosy._kube.objects import meta
+from argosy._sdk.controllers.controller import Context, Controller, ResourceName
 
 WEBSITES = ResourceName("example.com", "v1", "websites")
 DEPLOYMENTS = ResourceName("apps", "v1", "deployments")

@@ -26,8 +26,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
 from argosy import ApiWarning
-from argosy.client import Client
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.client import Client
 from argosy.testing import Cluster
 from tests.peers.real_cluster import real_cluster
 from tests.peers.scenarios.catalog import SCENARIOS
@@ -36,7 +36,7 @@ from tests.peers.scenarios.replay import Outcome, Recording, Replay
 from tests.peers.scenarios.session import Scenario, ScenarioError
 from tests.peers.scenarios.states import State
 from tests.peers.writes.servers import minor_version
-from tests.termination import interrupt_on_termination
+from tests.runner.termination import interrupt_on_termination
 
 PARALLEL_SCENARIOS = 10
 RUNTIMES = ("runc", "crun")

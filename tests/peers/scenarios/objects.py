@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 
 IMAGE = "busybox:1.35"
 HOLD = "example.com/cleanup"

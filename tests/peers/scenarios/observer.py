@@ -7,12 +7,12 @@ import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 
-from argosy.client import Client
-from argosy.host import real_host
-from argosy.informer import InformerFactory
-from argosy.kinds import KINDS
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._base.host import real_host
+from argosy._kube.kinds import KINDS
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import InformerFactory
 
 WATCHED_KINDS = {
     "": "ConfigMap Endpoints Event LimitRange Namespace PersistentVolume PersistentVolumeClaim Pod "

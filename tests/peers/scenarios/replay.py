@@ -11,8 +11,8 @@ from typing import Any
 
 import yaml
 
-from argosy.client import Client
-from argosy.why import live
+from argosy._diagnosis.why import live
+from argosy._sdk.client import Client
 from tests.peers.scenarios.observer import View
 from tests.peers.scenarios.session import Condition, Session
 from tests.peers.scenarios.states import State, compare, normalize

@@ -33,7 +33,7 @@ from tests.peers.writes import custom_cases, servers
 from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
 from tests.peers.writes.differences import compare, hide_dry_run_port, list_leaves
 from tests.peers.writes.known import Consequence, KnownDifference, find_consequence, find_known
-from tests.termination import interrupt_on_termination
+from tests.runner.termination import interrupt_on_termination
 
 EMPTY_VALUES_SHARE = 0.25
 """The further requests that write empty values, as a share of `--requests`."""

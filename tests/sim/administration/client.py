@@ -9,9 +9,9 @@ from typing import Any
 
 from google.protobuf.message import Message
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.control_plane.apiserver.state.storage.etcd import prefix_range_end
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, Code, RpcError
 from tests.sim.administration.model import PREFIX, Change
 
 PATIENCE_S = 60.0

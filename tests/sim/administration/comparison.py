@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Code, RpcError
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Code, RpcError
 from tests.sim.administration.client import MemberClient, Violation, to_change
 from tests.sim.administration.model import Model
 from tests.sim.administration.writes import MIN_LEASE_TTL_S

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from contextlib import closing
 
+from argosy._base.host import Disk
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.syncobj import EMPTY_ENTRY
 from argosy.etcd.snapshot_file.contents import SnapshotFileContents
 from argosy.etcd.storage.snapshot import PLAIN_FORMAT, SnapshotHeader, write_snapshot
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.writers import DiskJob, DoneCallback
-from argosy.host import Disk
 
 ENTRIES = ((EMPTY_ENTRY, 1, 0), (EMPTY_ENTRY, 2, 0))
 

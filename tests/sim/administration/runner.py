@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
+from argosy._wire.rpc import Channel
 from argosy.deploy.lifecycle.store.member_logs import BUMP_REVISIONS
-from argosy.wire.rpc import Channel
 from tests.sim.administration import comparison, writes
 from tests.sim.administration.client import MemberClient
 from tests.sim.administration.model import Model

@@ -10,6 +10,14 @@ from dataclasses import replace
 from typing import Any
 from unittest import mock
 
+from argosy._base.host import SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.tasks import background
+from argosy._faults.simulation.core import virtual
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._faults.simulation.core.failures import reporting_failures
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Channel, RpcError
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.backup import store_snapshot
 from argosy.deploy.lifecycle.store.cluster_service import EtcdClusterClient
@@ -21,14 +29,6 @@ from argosy.etcd.consensus.data_check import CHECK_PERIOD_S
 from argosy.etcd.member import Member
 from argosy.etcd.sim_member import create_sim_member
 from argosy.etcd.snapshot_file import restore
-from argosy.host import SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.simulation.core.disk import SimDisk
-from argosy.simulation.core.failures import reporting_failures
-from argosy.tasks import background
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Channel, RpcError
 from tests.sim.administration import earlier_release, steps
 from tests.sim.administration.client import Violation
 from tests.sim.administration.model import Model

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from argosy._base.host import SeededRng
 from argosy.deploy.spec.layout import etcd_member_name
-from argosy.host import SeededRng
 
 MAX_MEMBERS = 5
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import itertools
 import struct
 
-from argosy.host import Disk
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import stored_pb2
+from argosy._base.host import Disk
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import stored_pb2
 from tests.sim.administration.model import Model
 from tests.unit.etcd import snapshot_files
 

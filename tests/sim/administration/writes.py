@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._base.host import Rng, SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Code
 from argosy.control_plane.apiserver.state.storage.etcd import prefix_range_end
-from argosy.host import Rng, SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Code
 from tests.sim.administration.client import MemberClient
 from tests.sim.administration.model import PREFIX, Model
 from tests.sim.administration.steps import Compact, Write

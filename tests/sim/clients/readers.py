@@ -9,10 +9,10 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 
+from argosy._base.host import SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Channel, RpcError
 from argosy.etcd.state.key_version import KeyVersion
-from argosy.host import SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, RpcError
 from tests.sim.world import STORES, World
 
 PREFIX = b"/sim/"

@@ -11,13 +11,13 @@ from collections.abc import AsyncIterator, Sequence
 
 import orjson
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.results import EventType
+from argosy._wire.rpc import RpcError
 from argosy.etcd.state.key_version import KeyVersion
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.pb import etcd_pb2 as pb
-from argosy.sdk.results import EventType
-from argosy.wire.rpc import RpcError
 from tests.sim.ledger import Ledger
 from tests.sim.world import World
 

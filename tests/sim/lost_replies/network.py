@@ -6,9 +6,9 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
-from argosy.host import Rng
-from argosy.wire.memory import MemoryHost, MemoryServer
-from argosy.wire.rpc import Channel, Code, Metadata, Methods, RpcError, Tls
+from argosy._base.host import Rng
+from argosy._wire.memory import MemoryHost, MemoryServer
+from argosy._wire.rpc import Channel, Code, Metadata, Methods, RpcError, Tls
 
 MAX_DELAY_S = 5.0
 

@@ -9,9 +9,9 @@ from collections.abc import Awaitable, Iterator
 from dataclasses import dataclass, field
 
 from argosy import EventType, PatchType, Resource
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 
 NAMESPACE = "default"
 PERMANENT = ("list", "counter", "value")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.control_plane.apiserver.state.storage import at_most_once
 from argosy.control_plane.apiserver.state.storage.at_most_once import AtMostOnceWriter
 from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags
-from argosy.pb import etcd_pb2 as pb
 
 
 def current_value_only(patch: pytest.MonkeyPatch) -> None:

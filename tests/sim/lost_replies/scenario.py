@@ -8,16 +8,16 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from argosy import Client, Resource
+from argosy._base.host import Rng, SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._faults.simulation.core.failures import reporting_failures
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.bootstrap import objects
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.request import User
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import Rng, SeededRng
-from argosy.objects import meta
-from argosy.simulation.core import virtual
-from argosy.simulation.core.failures import reporting_failures
 from tests.sim.lost_replies.network import LossyNetwork
 from tests.sim.lost_replies.operations import MIXES, NAMESPACE, PERMANENT, Tally, account
 from tests.unit.etcd.sim_cluster import NAMES, Cluster

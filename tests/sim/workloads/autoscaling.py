@@ -11,6 +11,10 @@ from typing import ClassVar
 
 import orjson
 
+from argosy._base.tasks import background
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
@@ -18,10 +22,6 @@ from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
 from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from argosy.tasks import background
 from tests.sim.patience import retry_until_done
 from tests.sim.world import ADDED_NODE_CPUS, IMAGE, World
 

@@ -6,10 +6,10 @@ import asyncio
 
 import orjson
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 from tests.sim.patience import retry_until_done
 from tests.sim.world import IMAGE, World
 

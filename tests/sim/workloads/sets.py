@@ -13,11 +13,11 @@ from collections.abc import Mapping, Sequence
 
 import orjson
 
+from argosy._kube.objects import conditions, meta, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import PatchType, Resource
 from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
 from argosy.node_agent.runtime.interface import RuntimeFailure
-from argosy.objects import conditions, meta, quantity
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType, Resource
 from tests.sim.patience import retry_until_done
 from tests.sim.world import IMAGE, NODES, World
 

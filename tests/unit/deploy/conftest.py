@@ -13,7 +13,8 @@ from unittest import mock
 
 import pytest
 
-from argosy.deploy.chaos.components import LocalCluster
+from argosy._base.host import RealRng
+from argosy.deploy.faults.components import LocalCluster
 from argosy.deploy.images.store import entries
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
@@ -24,9 +25,8 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 from argosy.deploy.spec.shared_directory import create_state_dir
-from argosy.host import RealRng
-from tests.processes import register_process
-from tests.programs import require_root
+from tests.support.processes import register_process
+from tests.support.programs import require_root
 from tests.unit.deploy.occupied_machine import OccupiedMachine
 
 

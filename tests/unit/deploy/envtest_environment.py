@@ -16,9 +16,9 @@ from pathlib import Path
 
 import orjson
 
-from argosy.host import real_host
-from argosy.wire import pki
-from tests.ports import free_ports
+from argosy._base.host import real_host
+from argosy._wire import pki
+from tests.support.ports import free_ports
 
 START_TIMEOUT_S = 120.0
 """Longer than envtest's own 20 s, because the machine may be busy."""

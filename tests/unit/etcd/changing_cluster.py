@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
+from argosy._base.host import Host, SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._faults.simulation.core.virtual import VirtualClock
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.admission import MemberRemovedError
 from argosy.etcd.sim_member import create_sim_member
-from argosy.host import Host, SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.disk import SimDisk
-from argosy.simulation.core.virtual import VirtualClock
-from argosy.wire.rpc import Channel, Code, RpcError
 from tests.unit.etcd.sim_cluster import Client, Cluster
 
 CLUSTER = "/etcdserverpb.Cluster"

@@ -15,6 +15,9 @@ from collections import defaultdict, deque
 from collections.abc import AsyncIterator
 from types import SimpleNamespace
 
+from argosy._base.host import Host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.raft import LAZY_FLUSH_DELAY_S, Raft
@@ -25,9 +28,6 @@ from argosy.etcd.storage.recovery import align_wal_with_snapshot
 from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.writers import LoopWriter
-from argosy.host import Host
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.disk import SimDisk
 from tests.unit.etcd import snapshot_files
 
 HEARTBEAT_S = 1.0

@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator
 
 import aiohttp
 
+from argosy._base.host import real_host
+from argosy._wire.rpc import Channel
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service.http.plain_http import EtcdNetwork
-from argosy.host import real_host
-from argosy.wire.rpc import Channel
 
 
 @contextlib.asynccontextmanager

@@ -10,16 +10,16 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
+from argosy._base.host import Host, SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._faults.simulation.core.virtual import VirtualClock
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Channel, RpcError
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages, sim_peers
 from argosy.etcd.member import Member
 from argosy.etcd.sim_member import create_sim_member
-from argosy.host import Host, SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.disk import SimDisk
-from argosy.simulation.core.virtual import VirtualClock
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Channel, RpcError
 
 NAMES = ("m1", "m2", "m3")
 

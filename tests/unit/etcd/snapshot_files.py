@@ -5,12 +5,12 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping, Sequence
 
+from argosy._base.host import Disk
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.etcd.snapshot_file.bolt_writer import BoltWriter, Bucket
 from argosy.etcd.snapshot_file.buckets import SnapshotMetadata, build_buckets
 from argosy.etcd.state.machine import CommandKind, StateMachine
-from argosy.host import Disk
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.disk import SimDisk
 from tests.unit.etcd.changing_cluster import ReconfigurableCluster
 
 

@@ -4,19 +4,19 @@ import asyncio
 
 import pytest
 
+from argosy._base.host import Host, SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Code, RpcError
 from argosy.etcd.config import MAX_REQUEST_BYTES, Config
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.member import SWEEP_PERIOD_S
 from argosy.etcd.sim_member import create_sim_member
 from argosy.etcd.storage import entries
 from argosy.etcd.storage.wal import WalFailed
-from argosy.host import Host, SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.simulation.core.disk import SimDisk
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Code, RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.data_hash import hash_data
 from tests.unit.etcd.sim_cluster import NAMES, get, put, start_cluster
 

@@ -9,18 +9,18 @@ import json
 
 import pytest
 
+from argosy._base.host import SeededRng, real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import RpcError, wait_ready
 from argosy.etcd.config import Config
 from argosy.etcd.member import Member
 from argosy.etcd.snapshot_file.member_files import read_member
-from argosy.host import SeededRng, real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import RpcError, wait_ready
-from tests.ports import free_ports
-from tests.scene import scene, virtual_time
 from tests.stored import FORMATS, MEMBERS, USERS, extract_archive
 from tests.stored.write_members import FOUNDERS, KEYS, KNOWN, unpack
 from tests.stored.write_users import ADDRESS, config
+from tests.support.ports import free_ports
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
 
 NAMES = ("etcd-1", "etcd-2", "etcd-3")

@@ -8,15 +8,15 @@ from collections.abc import Sequence
 
 import pytest
 
+from argosy._faults.simulation.core import virtual
 from argosy.etcd import sim_member
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import RaftEngine
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal import Wal, WalFailed
 from argosy.etcd.storage.wal_format import WalCorrupt
-from argosy.simulation.core import virtual
-from tests.scene import scene, virtual_time
-from tests.soak import SOAKING, choose_seeds
+from tests.support.scene import scene, virtual_time
+from tests.support.soak import SOAKING, choose_seeds
 from tests.unit.etcd import sim_cluster
 from tests.unit.etcd.data_hash import hash_data
 from tests.unit.etcd.resending import acknowledge_and_resend

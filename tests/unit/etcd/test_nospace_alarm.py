@@ -6,13 +6,13 @@ import asyncio
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import RpcError
 from argosy.etcd import errors
 from argosy.etcd.member import Member
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage.wal import WalFailed
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, get, put, start_cluster
 

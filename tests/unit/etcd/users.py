@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state.machine import CommandKind
-from argosy.pb import etcd_pb2 as pb
 
 ENABLE_AUTH_COMMANDS = (
     (CommandKind.USER_ADD, pb.AuthUserAddRequest(name="root")),

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.topology.layout import Cpu, MachineTopology, NumaNode
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 GIB = 1 << 30

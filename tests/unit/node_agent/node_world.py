@@ -6,18 +6,18 @@ from typing import Any
 
 import orjson
 
-from argosy.client import Client
-from argosy.host import Host, SeededRng
+from argosy._base.host import Host, SeededRng
+from argosy._base.pb import api_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import conditions, errors, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._wire.memory import MemoryNetwork
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config, build_hollow_kubelet
 from argosy.node_agent.pod.static.sources import ManifestSource
 from argosy.node_agent.runtime.fake import FakeRuntime
-from argosy.objects import conditions, errors, meta
-from argosy.objects.types import JsonObject
-from argosy.pb import api_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi, apply_merge_patch
+from tests.support.memory_api import MemoryApi, apply_merge_patch
 
 NODE = "node-1"
 MERGE_KEYS = {"conditions": "type", "podIPs": "ip", "hostIPs": "ip"}

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import lazy_dataclasses, syscalls
-from argosy.daemon.fast_imports import fast_imports
+from argosy._base import lazy_dataclasses, syscalls
+from argosy._servers.daemon.fast_imports import fast_imports
 
 TIMEOUT_S = 270
 NEW_NAMESPACES = 0x40000000 | 0x20000 | 0x20000000 | 0x4000000

@@ -10,10 +10,14 @@ import subprocess
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import SeededRng, real_host
+from argosy._kube.objects import conditions
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.http import StreamHttpClient
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.nodes import containerd
-from argosy.host import SeededRng, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine.cgroups import NodeCgroups
@@ -27,10 +31,6 @@ from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
-from argosy.objects import conditions
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.http import StreamHttpClient
-from argosy.wire.memory import MemoryNetwork
 from tests.unit.node_agent.node_world import NODE, NodeApi, World
 
 NODE_IP = "10.77.3.1"

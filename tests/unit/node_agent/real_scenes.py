@@ -10,12 +10,12 @@ import shutil
 import signal
 import subprocess
 
+from argosy._kube.objects import meta
 from argosy.deploy.nodes import containerd
 from argosy.node_agent import agent
 from argosy.node_agent.machine import files
 from argosy.node_agent.machine.facts import boot_id
 from argosy.node_agent.runtime.shims import ContainerdShims
-from argosy.objects import meta
 from tests.unit.node_agent import log_collector
 from tests.unit.node_agent.node_world import make_pod
 from tests.unit.node_agent.real_node import ROOT, RealWorld, run

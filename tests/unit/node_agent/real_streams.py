@@ -12,13 +12,13 @@ from pathlib import Path
 import aiohttp
 import orjson
 
-from argosy import logs
+from argosy._base import logs
+from argosy._wire.streaming.remotecommand import CLOSE_CHANNEL, PROTOCOL_V5, STDIN, STDOUT, ExecOptions, exit_code
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.kubelet_api.checkpoints import ContainerCheckpoints
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.streams import CriStreams
-from argosy.streaming.remotecommand import CLOSE_CHANNEL, PROTOCOL_V5, STDIN, STDOUT, ExecOptions, exit_code
 from tests.unit.node_agent.node_world import NODE, make_pod
 from tests.unit.node_agent.real_node import NODE_IP, RealWorld, become_node, run_on_real_node
 from tests.unit.stream_path import ApiServerEndpoint, Kubectl, Pki, kubectl_binaries, run_api_server_endpoint

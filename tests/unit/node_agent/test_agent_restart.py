@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
+from argosy._base.tasks.background import EssentialTaskFailed
+from argosy._kube.objects import conditions
+from argosy._kube.objects import errors as status
 from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
 from argosy.node_agent.runtime.interface import ContainerState
 from argosy.node_agent.runtime.shield import finish_despite_cancel
-from argosy.objects import conditions
-from argosy.objects import errors as status
-from argosy.tasks.background import EssentialTaskFailed
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 READY = {"name": "main", "image": "busybox:1", "readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 5}}

@@ -2,9 +2,9 @@
 
 import pytest
 
-from argosy.daemon.flags import parse_partial
+from argosy._servers.daemon.flags import parse_partial
 from argosy.node_agent.config import Config, validate_gated_flags
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.well_known import IMPORT_ROOT
-from argosy.host import RealClock
+from argosy._base.host import RealClock
+from argosy._base.well_known import IMPORT_ROOT
 from argosy.node_agent import init
-from tests.programs import require_root
+from tests.support.programs import require_root
 from tests.unit.small_disk import small_disk
 
 RUN = (

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from argosy.objects import meta
+from argosy._kube.objects import meta
 from tests.unit.node_agent.node_world import NODE, run_on_node
 
 

@@ -5,18 +5,18 @@ from functools import partial
 
 import pytest
 
-from argosy.config_file.documents import parse_documents
-from argosy.daemon.flags import parse_partial
+from argosy._base.config_file.documents import parse_documents
+from argosy._base.host import SeededRng
+from argosy._servers.daemon.flags import parse_partial
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Methods
 from argosy.deploy.config import kubelet
-from argosy.host import SeededRng
 from argosy.node_agent.config import Config
 from argosy.node_agent.hollow import hollow_agent
 from argosy.node_agent.kubelet_api.configz import build_configz
 from argosy.node_agent.runtime.cri import RUNTIME_SERVICE, CriRuntime
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.traced import TracedChannel
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Methods
 from tests.unit.node_agent.node_world import make_pod, run_on_node
 from tests.unit.trace_collector import Collector, attributes
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import affected
+from tests.runner import affected
 
 FILES = {
     "README.md": "",

@@ -5,8 +5,8 @@ import importlib.util
 import pytest
 
 from argosy import testing
-from tests import forks
 from tests.e2e.commands import ARGOSY, run
+from tests.runner import forks
 
 
 def test_the_preloaded_modules_exist() -> None:

@@ -2,10 +2,10 @@
 
 import pytest
 
-from argosy.objects.types import JsonObject
-from argosy.sdk.listing.cache import Cache
-from tests import mutation_detector as module
-from tests.mutation_detector import MutationDetector
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.listing.cache import Cache
+from tests.support import mutation_detector as module
+from tests.support.mutation_detector import MutationDetector
 
 
 def pod() -> JsonObject:

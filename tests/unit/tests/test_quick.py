@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import affected, quick
 from tests.root import ROOT
+from tests.runner import affected, quick
 
 PASSING, FAILING = "def test_it(): pass", "def test_it(): assert False"
 

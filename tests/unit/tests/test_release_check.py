@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from tests import release_check, shards, targets
-from tests.release_check import Progress, Step
 from tests.root import ROOT
+from tests.runner import release_check, shards, targets
+from tests.runner.release_check import Progress, Step
 
 STEP = """
 import os, pathlib, signal, sys
@@ -22,7 +22,7 @@ sys.exit((here / f"{name}.fails").exists())
 """
 SEEDED_TESTS = """
 import pathlib, pytest
-from tests.soak import choose_seeds
+from tests.support.soak import choose_seeds
 
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", choose_seeds(20, otherwise=1))

@@ -2,8 +2,8 @@
 
 import pytest
 
+from argosy._kube.versions import RELEASE
 from argosy.testing import run
-from argosy.versions import RELEASE
 from tests.released import history
 from tests.root import ROOT
 

@@ -1,10 +1,10 @@
 """Tests that the comparison with a real cluster sees differences, and excuses only those that the manual lists."""
 
-from tests.differences import read_documented
 from tests.peers.scenarios.catalog import SCENARIOS
 from tests.peers.scenarios.objects import build, owned_by
 from tests.peers.scenarios.replay import KNOWN, check_causes, find_known
 from tests.peers.scenarios.states import State, compare, normalize
+from tests.support.differences import read_documented
 
 
 def describe(namespace, template_hash, suffix, *, generation=1, reason="Started"):

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import shards, targets
-from tests.selection import Selection
+from tests.runner import shards, targets
+from tests.runner.selection import Selection
 
 SAMPLE = """
 import pytest

@@ -41,7 +41,7 @@ def test_sigterm_runs_cleanup_and_fails(tool, step, arguments, tmp_path, monkeyp
 
 TOOL = """
 import signal
-from tests.termination import interrupt_on_termination
+from tests.runner.termination import interrupt_on_termination
 
 signal.signal(signal.SIGHUP, signal.{hangup})
 with interrupt_on_termination():

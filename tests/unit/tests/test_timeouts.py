@@ -7,7 +7,7 @@ pytest_plugins = ["pytester"]
 SAMPLE = """
 import asyncio, contextlib, signal
 import pytest, uvloop
-from argosy.simulation.core import virtual
+from argosy._faults.simulation.core import virtual
 
 def expire():
     signal.raise_signal(signal.SIGALRM)
@@ -49,7 +49,7 @@ def test_session_continues_and_no_loop_did():
 
 def test_timeouts_cannot_be_lost(pytester):
     pytester.makepyfile(SAMPLE)
-    plugins = ["--disable-plugin-autoload", "-p", "pytest_timeout", "-p", "tests.timeouts"]
+    plugins = ["--disable-plugin-autoload", "-p", "pytest_timeout", "-p", "tests.runner.timeouts"]
     result = pytester.runpytest_subprocess(*plugins, "-o", f"pythonpath='{ROOT}'", "--timeout=100", "-vv", "--tb=no")
     result.assert_outcomes(failed=11, passed=1)
     assert all("Timeout" in line for line in result.outlines if line.startswith("FAILED"))

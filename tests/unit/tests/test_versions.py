@@ -1,7 +1,7 @@
 """`make test-versions` is not part of CI, so a test file that moves must not break it unnoticed."""
 
-from tests import versions
 from tests.root import ROOT
+from tests.runner import versions
 
 
 def test_every_test_that_it_names_exists() -> None:

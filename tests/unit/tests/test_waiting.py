@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from tests.scene import scene, virtual_time
-from tests.waiting import wait_until
+from tests.support.scene import scene, virtual_time
+from tests.support.waiting import wait_until
 
 
 @pytest.mark.parametrize("wrap", [lambda value: value, lambda value: asyncio.sleep(0, value)], ids=["sync", "async"])

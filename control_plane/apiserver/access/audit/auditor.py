@@ -9,7 +9,8 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock, Host
 from argosy.control_plane.apiserver.access.audit import policy_file
 from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.access.audit.files import LogDestination, RotatingFile, StandardOutput
@@ -18,7 +19,6 @@ from argosy.control_plane.apiserver.access.audit.record import AuditRecord, Requ
 from argosy.control_plane.apiserver.access.audit.writer import AuditLogWriter
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.config import Config
-from argosy.host import Clock, Host
 
 CLOSE_TIMEOUT_S: Final = 2.0
 SUPPORTED_LOG_FORMAT: Final = "json"

@@ -11,8 +11,8 @@ import os
 import re
 from typing import Final, Protocol
 
-from argosy.host import Clock, Disk
-from argosy.objects.times import parse_rfc3339, rfc3339_micro
+from argosy._base.host import Clock, Disk
+from argosy._kube.objects.times import parse_rfc3339, rfc3339_micro
 
 DAY_S: Final = 86400.0
 STDOUT_FD: Final = 1

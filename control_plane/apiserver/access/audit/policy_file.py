@@ -10,7 +10,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from argosy import yaml_io
+from argosy._base import yaml_io
+from argosy._kube.objects import names
+from argosy._kube.objects.errors import FieldError, invalid_value, not_supported, required, type_invalid
 from argosy.control_plane.apiserver.access.audit.policy import (
     LEVEL_NAMES,
     LEVELS_BY_NAME,
@@ -20,8 +22,6 @@ from argosy.control_plane.apiserver.access.audit.policy import (
     AuditStage,
     GroupResources,
 )
-from argosy.objects import names
-from argosy.objects.errors import FieldError, invalid_value, not_supported, required, type_invalid
 
 API_VERSION: Final = "audit.k8s.io/v1"
 MAX_POLICY_BYTES: Final = 3 << 20

@@ -14,16 +14,16 @@ from typing import Any, Final
 
 import orjson
 
-from argosy import logs, yaml_io
+from argosy._base import logs, yaml_io
+from argosy._base.host import Clock
+from argosy._kube.objects import names
+from argosy._kube.objects.durations import format_go_duration_ns
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, AuditLevel, AuditRule, AuditStage
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.state.request import User
-from argosy.host import Clock
-from argosy.objects import names
-from argosy.objects.durations import format_go_duration_ns
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
 
 AUDIT_ID_HEADER: Final = "Audit-Id"
 """The HTTP header that carries a request's audit ID between clients and servers."""

@@ -9,7 +9,7 @@ import threading
 from collections import deque
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.access.audit.files import LogDestination
 

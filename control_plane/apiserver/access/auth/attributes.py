@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
+from argosy._kube.objects import field_selectors, selectors
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
-from argosy.objects import field_selectors, selectors
 
 
 class AuthzAttributes(NamedTuple):

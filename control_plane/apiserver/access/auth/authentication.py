@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokenAuthenticator
 from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens, TokenError
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
-from argosy.objects import errors
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.auth.external_signer import ExternalSigner

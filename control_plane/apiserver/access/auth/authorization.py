@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.access.auth.attributes import (
     NO_OPINION,
     Authorizer,
     AuthzAttributes,
     AuthzDecision,
 )
-from argosy.objects import errors
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.audit.record import AuditRecord

@@ -12,13 +12,13 @@ import hmac
 import re
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.host import Clock
-from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 SECRET_TYPE: Final = "bootstrap.kubernetes.io/token"  # noqa: S105
 BOOTSTRAPPERS_GROUP: Final = "system:bootstrappers"

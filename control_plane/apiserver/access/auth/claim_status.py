@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from argosy.api_types.quantities import equal_by_value
+from argosy._kube.api_types.quantities import equal_by_value
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import FieldError, forbidden_field
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims
+from argosy._kube.scheduling.node_affinity import selected_node_names
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.access.auth.authorization import forbidden_error
 from argosy.control_plane.apiserver.access.auth.impersonation import NODE_NAME_EXTRA_KEY
-from argosy.objects import meta
-from argosy.objects.errors import FieldError, forbidden_field
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims
-from argosy.scheduling.node_affinity import selected_node_names
 
 
 def authorize_status_changes(

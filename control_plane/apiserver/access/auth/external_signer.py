@@ -16,16 +16,16 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from google.protobuf.message import DecodeError
 
-from argosy import logs
-from argosy.base.errors import describe_error
+from argosy._base import logs
+from argosy._base.errors import describe_error
+from argosy._base.host import Clock
+from argosy._base.pb import external_jwt_pb2 as pb
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.control_plane.apiserver.access.auth.key_refresh import KeyRefresh
 from argosy.control_plane.apiserver.access.auth.signing_keys import VerificationKey, encode_base64url
 from argosy.control_plane.apiserver.access.auth.tokens import MIN_EXPIRATION_S
-from argosy.host import Clock
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
-from argosy.pb import external_jwt_pb2 as pb
-from argosy.wire.rpc import Channel, Code, RpcError
 
 METHOD_PREFIX: Final = "/v1.ExternalJWTSigner/"
 CALL_TIMEOUT_S: Final = 10.0

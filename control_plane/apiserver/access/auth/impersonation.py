@@ -13,7 +13,8 @@ from dataclasses import dataclass, replace
 from typing import Final
 from urllib.parse import unquote
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import errors, names
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain, forbidden_error
 from argosy.control_plane.apiserver.access.auth.node_authorizer import NODE_USER_PREFIX, NODES_GROUP
@@ -21,7 +22,6 @@ from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
 from argosy.control_plane.apiserver.access.auth.tokens import SERVICE_ACCOUNT_USER_PREFIX, service_account_user
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
-from argosy.objects import errors, names
 
 AUTHENTICATION_API_GROUP: Final = "authentication.k8s.io"
 UNAUTHENTICATED_GROUP: Final = "system:unauthenticated"

@@ -7,8 +7,8 @@ import math
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from argosy.host import Clock
-from argosy.tasks import background
+from argosy._base.host import Clock
+from argosy._base.tasks import background
 
 MIN_FETCH_INTERVAL_S: Final = 1.0
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 from argosy.control_plane.apiserver.access.auth.attributes import Authorizer, AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.access.auth.node_authorizer import NodeAuthorizer
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer

@@ -9,7 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.kinds.pod.api_references import get_referenced_names
+from argosy._kube.objects import load_balancer, meta, snapshots
+from argosy._kube.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD, local_path_node
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims
 from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import (
     NO_OPINION,
@@ -21,11 +26,6 @@ from argosy.control_plane.apiserver.access.auth.attributes import (
 from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds.pod.api_references import get_referenced_names
-from argosy.objects import load_balancer, meta, snapshots
-from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD, local_path_node
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims
 
 NODES_GROUP: Final = "system:nodes"
 NODE_USER_PREFIX: Final = "system:node:"

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
 
 NODE_SECRET_FIELDS: Final = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 """The fields of a CSI volume that reference Secrets a node needs. Its other Secrets are for the driver's controller.

@@ -14,7 +14,11 @@ from typing import Final, NoReturn
 
 import jwt
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpClient
+from argosy._wire.metrics.exposition import MetricLines, render_family
 from argosy.control_plane.apiserver.access.auth import oidc_config
 from argosy.control_plane.apiserver.access.auth.oidc_claims import ClaimMapper
 from argosy.control_plane.apiserver.access.auth.oidc_id_token import parse_standard_claims
@@ -22,10 +26,6 @@ from argosy.control_plane.apiserver.access.auth.oidc_keys import IssuerKeys, Unk
 from argosy.control_plane.apiserver.access.auth.tokens import MAX_CACHED_TOKENS, TokenError
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.request import User
-from argosy.daemon.exposition import MetricLines, render_family
-from argosy.host import Clock
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient
 
 CACHE_TTL_S: Final = 10.0
 NOT_BEFORE_LEEWAY_S: Final = 60.0

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.cel.environment import Environment, Expression
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.environment import Environment, Expression
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
-from argosy.objects.types import JsonObject
 
 
 class ClaimMapper:

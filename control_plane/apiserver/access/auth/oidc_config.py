@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from typing import Final
 from urllib.parse import urlsplit
 
-from argosy.config_file.documents import parse_documents, read_text
-from argosy.config_file.schema import (
+from argosy._base.config_file.documents import parse_documents, read_text
+from argosy._base.config_file.schema import (
     BooleanType,
     Field,
     ListType,
@@ -23,8 +23,8 @@ from argosy.config_file.schema import (
     ValidationReport,
     validate_value,
 )
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.config import Config
-from argosy.objects.types import JsonObject
 
 ALGORITHMS: Final = ("RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512")
 """The accepted signing algorithms. All are asymmetric, because an issuer's keys are public."""

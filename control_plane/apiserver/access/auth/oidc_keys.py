@@ -10,12 +10,12 @@ from typing import Any, Final
 import jwt
 import orjson
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpClient, HttpError, Request, verifying_tls_context
 from argosy.control_plane.apiserver.access.auth.key_refresh import KeyRefresh
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
-from argosy.host import Clock
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, HttpError, Request, verifying_tls_context
 
 log = logs.get("apiserver")
 FETCH_TIMEOUT_S: Final = 10.0

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
-from argosy.objects.types import JsonObject
 
 
 def any_rule_allows(rules: Iterable[JsonObject] | None, action: AuthzAttributes) -> bool:

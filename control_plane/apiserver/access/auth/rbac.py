@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
@@ -19,8 +21,6 @@ from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.types.memo import BoundedCache
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
 
 RBAC_API_GROUP: Final = "rbac.authorization.k8s.io"
 MASTERS_GROUP: Final = "system:masters"

@@ -11,7 +11,7 @@ from typing import Any, Final, Protocol
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 ALGORITHM_BY_CURVE: Final = {"secp256r1": "ES256", "secp384r1": "ES384", "secp521r1": "ES512"}
 

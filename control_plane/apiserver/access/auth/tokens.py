@@ -13,15 +13,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.signing_keys import Signer
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.host import Host
-from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 PRIVATE_CLAIM: Final = "kubernetes.io"
 LEGACY_ISSUER: Final = "kubernetes/serviceaccount"

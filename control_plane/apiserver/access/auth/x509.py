@@ -16,9 +16,9 @@ from typing import Final
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
+from argosy._kube.objects.certificate_requests import NODE_USER_PREFIX, SOURCE_ADDRESS_KEY, USER_UID_OID
+from argosy._wire import pki
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects.certificate_requests import NODE_USER_PREFIX, SOURCE_ADDRESS_KEY, USER_UID_OID
-from argosy.wire import pki
 
 MAX_CACHED_CERTIFICATES: Final = 1024
 CertificateSubject = tuple[tuple[tuple[str, str], ...], ...]

@@ -10,6 +10,9 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from argosy._kube.kinds.flowcontrol import flow_defaults
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.flow.flow_schemas import schema_matches
 from argosy.control_plane.apiserver.access.flow.priority_level import (
@@ -23,9 +26,6 @@ from argosy.control_plane.apiserver.state.cache.events import ObjectChange
 from argosy.control_plane.apiserver.state.cache.resource_cache import INDEX_ALL, ResourceCache
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds.flowcontrol import flow_defaults
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 MAX_QUEUE_WAIT_S: Final = 15.0
 """The longest wait in a queue. As in upstream, it is a quarter of the request timeout."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects.types import JsonObject
 
 WILDCARD: Final = "*"
 SERVICE_ACCOUNT_USER_PREFIX: Final = "system:serviceaccount:"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.request import ListOptions

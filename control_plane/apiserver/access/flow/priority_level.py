@@ -14,9 +14,9 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.wire.histogram import Histogram
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.histogram import Histogram
 
 FLOW_SCHEMA_UID_HEADER: Final = "X-Kubernetes-PF-FlowSchema-UID"
 PRIORITY_LEVEL_UID_HEADER: Final = "X-Kubernetes-PF-PriorityLevel-UID"

@@ -9,12 +9,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.kinds import webhook_client_config
+from argosy._kube.kinds.extensions.api_service import AVAILABLE_CONDITION
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs.built_in_api_service import is_built_in
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds import webhook_client_config
-from argosy.kinds.extensions.api_service import AVAILABLE_CONDITION
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 APISERVICE_GROUP: Final = "apiregistration.k8s.io"
 APISERVICE_RESOURCE: Final = "apiservices"

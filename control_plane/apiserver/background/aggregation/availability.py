@@ -10,16 +10,16 @@ import contextlib
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import SERVICE_NAME_LABEL
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming.http1 import HttpFailure
 from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
 from argosy.control_plane.apiserver.background.aggregation.connector import AGGREGATOR_USER, AggregatedApiClient
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver, service_port_name
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.streaming.http1 import HttpFailure
-from argosy.tasks import background
 
 CHECK_TIMEOUT_S: Final = 5.0
 DISCOVERY_ATTEMPTS: Final = 5

@@ -14,15 +14,15 @@ from collections.abc import Iterator, Sequence
 from typing import Final, Protocol
 from urllib.parse import quote
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.http import insecure_tls_context
+from argosy._wire.renewed_tls import ReloadingTlsContext
+from argosy._wire.streaming.http1 import DialFailure, HeaderList, HttpFailure, Response, Target
 from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
 from argosy.control_plane.apiserver.pipeline.webhook_client import tls_context_for_bundle
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.streaming.http1 import DialFailure, HeaderList, HttpFailure, Response, Target
-from argosy.wire.http import insecure_tls_context
-from argosy.wire.renewed_tls import ReloadingTlsContext
 
 MAX_TLS_CONTEXTS: Final = 100
 MAX_IN_FLIGHT_REQUESTS: Final = 256
@@ -33,7 +33,7 @@ AGGREGATOR_USER: Final = User("system:kube-aggregator", ("system:masters",))
 
 
 class StreamingHttpClient(Protocol):
-    """An HTTP client that returns streaming responses, such as `argosy.wire.http_pool.PooledHttpClient`."""
+    """An HTTP client that returns streaming responses, such as `argosy._wire.http_pool.PooledHttpClient`."""
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""

@@ -11,11 +11,11 @@ from __future__ import annotations
 import base64
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background.aggregation.api_services import APISERVICE_GROUP, AggregatedApi
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.verbs.built_in_api_service import SERVICE_NAME, SERVICE_NAMESPACE
-from argosy.objects.types import JsonObject
 
 METRICS_TLS_SERVER_NAME: Final = "metrics-server.kube-system.svc"
 """The name in the metrics server's certificate. The cluster CA signs it, so no other server can pose as it."""

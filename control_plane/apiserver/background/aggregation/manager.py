@@ -11,7 +11,18 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from argosy import logs, work_queue
+from argosy._base import logs
+from argosy._base.host import Clock
+from argosy._base.tasks import background
+from argosy._kube.kinds.extensions.api_service import AVAILABLE_CONDITION, LOCAL_MESSAGE, LOCAL_REASON
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.endpoint_slice import SERVICE_NAME_LABEL
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers import work_queue
+from argosy._sdk.controllers.work_queue import WorkQueue, run_workers
+from argosy._wire.metrics.exposition import MetricLines, render_family
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.background.aggregation import progress, registration
 from argosy.control_plane.apiserver.background.aggregation.api_services import (
@@ -44,16 +55,6 @@ from argosy.control_plane.apiserver.state.cache.resource_cache import INDEX_ALL,
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
-from argosy.daemon.exposition import MetricLines, render_family
-from argosy.host import Clock
-from argosy.kinds.extensions.api_service import AVAILABLE_CONDITION, LOCAL_MESSAGE, LOCAL_REASON
-from argosy.objects import conditions, meta
-from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
-from argosy.work_queue import WorkQueue, run_workers
 
 WORKERS: Final = 4
 INITIAL_RETRY_DELAY_S: Final = 0.25

@@ -11,12 +11,12 @@ from typing import Any, Final
 
 import orjson
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background.aggregation import priorities
 from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi, ApiServiceIndex
 from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocumentCache
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.resources import version_sort_key
-from argosy.objects.types import JsonObject
 
 _FIRST: Final = 1 << 30
 

@@ -11,6 +11,9 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.background.aggregation import priorities
 from argosy.control_plane.apiserver.background.aggregation.api_services import APISERVICE_GROUP, APISERVICE_RESOURCE
@@ -18,9 +21,6 @@ from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.resources import CRD_GROUP_INDEX, ResourceRegistry
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 AUTOMANAGED_LABEL: Final = "kube-aggregator.kubernetes.io/automanaged"
 AUTOMANAGED_ON_START: Final = "onstart"

@@ -12,11 +12,11 @@ from typing import Any, Final
 
 import orjson
 
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming.http1 import HttpFailure
 from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi, ApiServiceIndex
 from argosy.control_plane.apiserver.background.aggregation.connector import AGGREGATOR_USER, AggregatedApiClient
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.streaming.http1 import HttpFailure
 
 FETCH_TIMEOUT_S: Final = 5.0
 MAX_DOCUMENT_BYTES: Final = 8 << 20

@@ -5,11 +5,11 @@ Upstream: k8s.io/kube-aggregator `pkg/controllers/openapi/aggregator` and `pkg/c
 
 from __future__ import annotations
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background.aggregation.api_services import ApiServiceIndex
 from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocumentCache
 from argosy.control_plane.apiserver.types.openapi.formats import OpenApiFormat, Section
 from argosy.control_plane.apiserver.types.openapi.pieces import compress_in_slices
-from argosy.objects.types import JsonObject
 
 
 class RemoteOpenApi:

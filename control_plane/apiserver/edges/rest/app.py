@@ -15,8 +15,12 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy import logs
-from argosy.base import syscalls
+from argosy._base import logs, stalls, syscalls
+from argosy._base.host import Host
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.server_tls import ServerContext
+from argosy._wire.streaming.http1 import MAX_REQUEST_LINE_BYTES
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth import impersonation, x509
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
@@ -41,12 +45,6 @@ from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.pipeline.subresources.dispatch import STREAMING_SUBRESOURCES
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, User, WatchResult
-from argosy.daemon import stalls
-from argosy.host import Host
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.streaming.http1 import MAX_REQUEST_LINE_BYTES
-from argosy.wire.server_tls import ServerContext
 
 KEEPALIVE_TIMEOUT_S: Final = 75.0
 SHUTDOWN_TIMEOUT_S: Final = 2.0

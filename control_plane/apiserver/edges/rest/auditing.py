@@ -11,6 +11,7 @@ from ipaddress import ip_address
 
 from aiohttp import web
 
+from argosy._base.host import Rng
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
 from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER, AuditRecord, RequestOrigin
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, exact_selector_value
@@ -19,7 +20,6 @@ from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_I
 from argosy.control_plane.apiserver.pipeline.subresources.dispatch import STREAMING_SUBRESOURCES
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
-from argosy.host import Rng
 
 UNIDENTIFIED_USER = User("")
 

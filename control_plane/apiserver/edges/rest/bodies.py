@@ -11,10 +11,10 @@ from typing import Final
 
 from aiohttp import HttpVersion11, web
 
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.edges.rest.user_semaphores import PerUserSemaphores
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES, body_too_large_error
 from argosy.control_plane.apiserver.types import offload
-from argosy.objects import errors
 
 BODY_TIMEOUT_S: Final = 34.0
 """The time limit for reading a body, equal to upstream's limit for a write (`requestTimeoutUpperBound`)."""

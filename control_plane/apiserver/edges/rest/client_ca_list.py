@@ -12,7 +12,7 @@ import os
 import ssl
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
 
 _SSL_CTX_OFFSET: Final = object.__basicsize__
 """The first member of CPython's PySSLContext points to the SSL_CTX, at least from 3.11 to 3.15."""

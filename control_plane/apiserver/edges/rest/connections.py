@@ -14,12 +14,12 @@ from typing import Any, Final
 from aiohttp import web
 from aiohttp.http_exceptions import LineTooLong
 
-from argosy import logs
+from argosy._base import logs
+from argosy._wire.http2.exchange import UNREAD_TIMEOUT_S
+from argosy._wire.streaming import http1
+from argosy._wire.tcp_acknowledged import acknowledged_bytes
 from argosy.control_plane.apiserver.edges.streaming.routes import HijackedResponse
 from argosy.control_plane.apiserver.state.request import User
-from argosy.streaming import http1
-from argosy.wire.http2.exchange import UNREAD_TIMEOUT_S
-from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
 READ_HEADER_TIMEOUT_S: Final = 32.0
 """The time a client has to send the headers of its first request (upstream's `ReadHeaderTimeout`)."""

@@ -13,10 +13,10 @@ from typing import Final
 
 from aiohttp import web
 
+from argosy._kube.objects.errors import ApiError
+from argosy._servers.daemon.health_metrics import HealthMetrics
 from argosy.control_plane.apiserver.background.aggregation.progress import STARTUP_STEPS, StartupProgress
 from argosy.control_plane.apiserver.edges.rest import responses
-from argosy.daemon.health_metrics import HealthMetrics
-from argosy.objects.errors import ApiError
 
 HealthCheck = Callable[[], bool]
 

@@ -28,13 +28,13 @@ from aiohttp.http import SERVER_SOFTWARE, RawRequestMessage
 from multidict import CIMultiDict, CIMultiDictProxy
 from yarl import URL
 
-from argosy import logs
-from argosy.wire.http2 import frames, validation
-from argosy.wire.http2.connection import Connection
-from argosy.wire.http2.connection_owner import ConnectionOwner
-from argosy.wire.http2.exchange import UNREAD_TIMEOUT_S, Http2Stream
-from argosy.wire.http2.frames import StreamError
-from argosy.wire.http2.headers import (
+from argosy._base import logs
+from argosy._wire.http2 import frames, validation
+from argosy._wire.http2.connection import Connection
+from argosy._wire.http2.connection_owner import ConnectionOwner
+from argosy._wire.http2.exchange import UNREAD_TIMEOUT_S, Http2Stream
+from argosy._wire.http2.frames import StreamError
+from argosy._wire.http2.headers import (
     HeaderField,
     HeaderFields,
     RequestHeaders,
@@ -43,8 +43,8 @@ from argosy.wire.http2.headers import (
     is_grpc_content_type,
     parse_request_headers,
 )
-from argosy.wire.http2.server import accept_call
-from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Methods
+from argosy._wire.http2.server import accept_call
+from argosy._wire.rpc import MAX_MESSAGE_BYTES, Call, Methods
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.edges.rest.connections import Http1Server

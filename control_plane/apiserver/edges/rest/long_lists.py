@@ -11,8 +11,8 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.request import ListResult
-from argosy.objects.types import JsonObject
 
 MAX_IMMEDIATE_BYTES: Final = 128 << 10
 """A list up to this size is sent immediately, with a Content-Length."""

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from enum import Enum
 from functools import lru_cache
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import errors
+from argosy._servers.daemon.accept_header import parse_accept
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
-from argosy.daemon.accept_header import parse_accept
-from argosy.objects import errors
 
 JSON_MEDIA_TYPE = "application/json"
 YAML_MEDIA_TYPE = "application/yaml"

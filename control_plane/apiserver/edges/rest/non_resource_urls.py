@@ -7,7 +7,11 @@ from typing import Final
 import orjson
 from aiohttp import web
 
-from argosy import versions, yaml_io
+from argosy._base import yaml_io
+from argosy._base.host import Clock
+from argosy._base.tasks.slices import collect_in_turns
+from argosy._kube import versions
+from argosy._servers.daemon import health_metrics, zpages
 from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens
 from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
@@ -27,9 +31,6 @@ from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON, V2_PRO
 from argosy.control_plane.apiserver.types.openapi.pieces import Document
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
-from argosy.daemon import health_metrics, zpages
-from argosy.host import Clock
-from argosy.tasks.slices import collect_in_turns
 
 ALWAYS_ALLOWED_PATHS: Final = ("/healthz", "/livez", "/readyz")
 """Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""

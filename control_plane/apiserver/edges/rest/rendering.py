@@ -11,7 +11,11 @@ import orjson
 from aiohttp import web
 from aiohttp.http import SERVER_SOFTWARE
 
-from argosy import yaml_io
+from argosy._base import yaml_io
+from argosy._base.host import Clock
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http2.headers import encode_literal
 from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER
 from argosy.control_plane.apiserver.edges.rest import http2, long_lists, protobuf, responses, tables
 from argosy.control_plane.apiserver.edges.rest.backpressure import can_send_whole
@@ -28,10 +32,6 @@ from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult,
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import supports_protobuf
-from argosy.host import Clock
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
-from argosy.wire.http2.headers import encode_literal
 
 T = TypeVar("T")
 _AUDIT_ID: Final = AUDIT_ID_HEADER.lower().encode()
@@ -283,7 +283,7 @@ def _scale_table(obj: JsonObject, include: str, now_s: float, version: str) -> J
     The columns are name and age, plus the replica counts for a Scale. `include` is the `includeObject` parameter, and
     `version` is the Table's meta.k8s.io version.
     """
-    from argosy.objects import durations
+    from argosy._kube.objects import durations
 
     columns = [("Name", "string", "name"), ("Age", "string", "")]
     metadata = obj.get("metadata") or {}

@@ -6,7 +6,9 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import durations, errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.pipeline.pipeline import method_not_allowed_error, path_not_found_error
 from argosy.control_plane.apiserver.state import query_values
@@ -24,8 +26,6 @@ from argosy.control_plane.apiserver.state.request import (
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.control_plane.apiserver.types.decode.request_body import parse_media_type, unsupported_media_error
 from argosy.control_plane.apiserver.types.patch.patches import PATCH_TYPES
-from argosy.objects import durations, errors
-from argosy.objects.types import JsonObject
 
 MAX_REQUEST_TIMEOUT_S: Final = 60.0
 """Upstream's time limit for non-streaming requests (`--request-timeout`). A client can only request less."""

@@ -9,13 +9,13 @@ import orjson
 from aiohttp import web
 from multidict import CIMultiDict
 
-from argosy import yaml_io
-from argosy.base.booleans import TRUE_STRINGS
+from argosy._base import yaml_io
+from argosy._base.booleans import TRUE_STRINGS
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.edges.rest.backpressure import PacedResponse, can_send_whole, gzip_compress
 from argosy.control_plane.apiserver.edges.rest.negotiate import error_media_type
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
-from argosy.objects.errors import ApiError
 
 GZIP_THRESHOLD_BYTES: Final = 128 << 10
 """Bodies of at least this size are compressed if the client accepts gzip, as upstream does."""

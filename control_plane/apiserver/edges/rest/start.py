@@ -8,7 +8,9 @@ from collections.abc import Awaitable, Callable
 
 from aiohttp import web
 
-from argosy.base.ip_families import join_host_port
+from argosy._base.host import Host
+from argosy._base.ip_families import join_host_port
+from argosy._wire import floating_ip
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.background.aggregation.remote_openapi import RemoteOpenApi
@@ -26,8 +28,6 @@ from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.types.openapi import BuiltinOpenApi
-from argosy.host import Host
-from argosy.wire import floating_ip
 
 LISTEN_BACKLOG = 1024
 

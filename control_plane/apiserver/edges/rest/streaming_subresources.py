@@ -6,8 +6,9 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy import versions
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._kube import versions
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import requests
@@ -19,7 +20,6 @@ from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_R
 from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
-from argosy.objects import meta
 
 POD_CONNECT_SUBRESOURCES: Final = ("attach", "exec", "portforward")
 

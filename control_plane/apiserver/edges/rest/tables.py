@@ -10,10 +10,10 @@ from collections.abc import Iterable, Iterator
 from types import NoneType
 from typing import Final
 
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.resources import ServedResource
-from argosy.kinds.kind import Kind
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
 
 INCLUDE_OBJECT_VALUES: Final = ("", "None", "Metadata", "Object")
 _SCALARS: Final = (str, int, float, NoneType)

@@ -12,7 +12,9 @@ from typing import Final
 import orjson
 from aiohttp import web
 
-from argosy import versions
+from argosy._base.host import Clock
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.edges.rest import protobuf, responses, tables
 from argosy.control_plane.apiserver.edges.rest.backpressure import MAX_CHUNK_BYTES, BodyChunker, GzipStream
 from argosy.control_plane.apiserver.edges.rest.negotiate import ResponseForm, ResponseFormat
@@ -25,8 +27,6 @@ from argosy.control_plane.apiserver.state.cache.events import EventType
 from argosy.control_plane.apiserver.state.request import ApiRequest, WatchItem, WatchResult
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
-from argosy.host import Clock
-from argosy.objects.types import JsonObject
 
 _LINE_STARTS: Final = {kind: b'{"type":"%b","object":' % kind.value.encode() for kind in EventType}
 

@@ -7,12 +7,12 @@ from typing import Any, Final
 
 import orjson
 
+from argosy._base.pb import api_pb2 as pb
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
 from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import GrpcToRestProxy
 from argosy.control_plane.apiserver.state.request import ListOptions, PatchType, User, WriteOptions
-from argosy.objects import errors
-from argosy.pb import api_pb2 as pb
 
 _EVENTS: Final = {
     "ADDED": pb.WatchEvent.ADDED,

@@ -15,6 +15,9 @@ from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 
 import orjson
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming.http1 import HttpFailure, Response, ResponseTooLarge
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
@@ -26,9 +29,6 @@ from argosy.control_plane.apiserver.edges.rpc.targets import validate_target
 from argosy.control_plane.apiserver.pipeline.pipeline import method_not_allowed_error, validate_request_name
 from argosy.control_plane.apiserver.state import api_paths, query_values
 from argosy.control_plane.apiserver.state.request import ListOptions, PatchType, User, WriteOptions
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
-from argosy.streaming.http1 import HttpFailure, Response, ResponseTooLarge
 
 REQUEST_TIMEOUT_S: Final = 34.0
 """The time limit for every request except a watch (upstream's requestTimeoutUpperBound)."""

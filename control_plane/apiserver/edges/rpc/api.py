@@ -16,7 +16,14 @@ from typing import Any, Final
 
 from google.protobuf.message import DecodeError
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.pb import api_pb2 as pb
+from argosy._base.tasks.slices import map_in_slices
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.grpc_health import HealthService
+from argosy._wire.grpc_reflection import ReflectionService
+from argosy._wire.rpc import DEFAULT_CLIENT_MESSAGE_BYTES, Call, Methods, RpcError, Unary, count_within, parse_message
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.assembly import ServerComponents
@@ -56,13 +63,6 @@ from argosy.control_plane.apiserver.state.request import (
     WriteOptions,
 )
 from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.pb import api_pb2 as pb
-from argosy.tasks.slices import map_in_slices
-from argosy.wire.grpc_health import HealthService
-from argosy.wire.grpc_reflection import ReflectionService
-from argosy.wire.rpc import DEFAULT_CLIENT_MESSAGE_BYTES, Call, Methods, RpcError, Unary, count_within, parse_message
 
 METHOD_PREFIX: Final = "/argosy.v1.Api/"
 TARGET_MESSAGE_BYTES: Final = DEFAULT_CLIENT_MESSAGE_BYTES - (64 << 10)

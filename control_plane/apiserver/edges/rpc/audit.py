@@ -16,6 +16,10 @@ from urllib.parse import quote, urlencode
 
 import orjson
 
+from argosy._base.host import Rng
+from argosy._base.pb import api_pb2 as pb
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.rpc import Call, Methods, RpcError, Stream, Unary
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
 from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER, AuditRecord, RequestOrigin
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, exact_selector_value
@@ -23,10 +27,6 @@ from argosy.control_plane.apiserver.edges.rpc.status import STATUS_METADATA_KEY,
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.host import Rng
-from argosy.objects.errors import ApiError
-from argosy.pb import api_pb2 as pb
-from argosy.wire.rpc import Call, Methods, RpcError, Stream, Unary
 
 REQUEST_TYPES: Final[dict[str, Any]] = {
     "Get": pb.GetRequest,

@@ -14,14 +14,14 @@ from urllib.parse import quote
 
 import msgspec
 
+from argosy._kube.objects import errors
+from argosy._wire.rpc import Call, Metadata, Methods, Stream, Unary
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.impersonation import Impersonator, parse_impersonation_headers
 from argosy.control_plane.apiserver.access.auth.x509 import CertificateUserCache, with_node_address
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.edges.rpc.audit import describe_call, parse_call
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
-from argosy.objects import errors
-from argosy.wire.rpc import Call, Metadata, Methods, Stream, Unary
 
 IMPERSONATE_KEY: Final = "impersonate-bin"
 """Carries a UserInfo as JSON, because gRPC libraries allow only ASCII in other values and no `%` in keys."""

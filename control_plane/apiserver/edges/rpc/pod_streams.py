@@ -12,7 +12,13 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._base.pb import api_pb2 as pb
+from argosy._base.tasks import background
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming import remotecommand
+from argosy._wire.streaming.exec_session import ExecSession
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.edges.rpc.targets import validate_target
@@ -22,12 +28,6 @@ from argosy.control_plane.apiserver.edges.streaming.component_logs import Compon
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline, path_not_found_error
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
-from argosy.pb import api_pb2 as pb
-from argosy.streaming import remotecommand
-from argosy.streaming.exec_session import ExecSession
-from argosy.tasks import background
 
 MAX_OPTIONS_BYTES: Final = 1 << 20
 DRAIN_TIMEOUT_S: Final = 0.5

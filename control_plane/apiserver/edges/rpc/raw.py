@@ -14,7 +14,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 from urllib.parse import quote
 
-from argosy.base.errors import describe_error
+from argosy._base.errors import describe_error
+from argosy._base.pb import api_pb2 as pb
+from argosy._kube.objects import errors
+from argosy._wire.rpc import Call
+from argosy._wire.streaming import http1
 from argosy.control_plane.apiserver.background.aggregation.connector import error_from_response
 from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import (
     MAX_RESPONSE_BYTES,
@@ -25,10 +29,6 @@ from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import (
 from argosy.control_plane.apiserver.edges.rpc.callers import Callers, impersonation_headers
 from argosy.control_plane.apiserver.edges.rpc.status import ErrorWithWarnings, parse_request, to_rpc_error
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects import errors
-from argosy.pb import api_pb2 as pb
-from argosy.streaming import http1
-from argosy.wire.rpc import Call
 
 ConnectToRest = Callable[[User | None, str], Awaitable[http1.Connection]]
 """Opens a connection to the REST server, given the user that it identifies, if any, and the client's address."""

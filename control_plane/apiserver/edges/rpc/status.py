@@ -8,10 +8,10 @@ from typing import Any, Final
 import orjson
 from google.protobuf.message import DecodeError
 
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.wire.rpc import Code, RpcError, count_within, shorten_text
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Code, RpcError, count_within, shorten_text
 
 STATUS_METADATA_KEY: Final = "argosy-status-bin"
 """The key of the trailing metadata entry that carries an error's Status."""

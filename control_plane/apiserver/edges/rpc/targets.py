@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from argosy.objects import errors, names
-from argosy.pb import api_pb2 as pb
+from argosy._base.pb import api_pb2 as pb
+from argosy._kube.objects import errors, names
 
 _SDK_OPTIONS: Final = b'{"apiVersion":"v1","kind":"DeleteOptions"'
 _OTHER_LIBRARY: Final = re.compile(r"\bgrpc-(?!python-asyncio/|python/|c/)")

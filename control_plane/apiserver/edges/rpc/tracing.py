@@ -9,13 +9,13 @@ from functools import partial
 
 import orjson
 
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.rpc import Call, Methods, RpcError, Stream, Unary
 from argosy.control_plane.apiserver.access.tracing import RequestSpan
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.edges.rpc.audit import describe_call, parse_call, prepend
 from argosy.control_plane.apiserver.edges.rpc.callers import Callers
 from argosy.control_plane.apiserver.edges.rpc.status import STATUS_METADATA_KEY
-from argosy.objects.errors import ApiError
-from argosy.wire.rpc import Call, Methods, RpcError, Stream, Unary
 
 
 def trace_methods(methods: Methods, parts: ServerComponents, callers: Callers, verbs: Mapping[str, str]) -> Methods:

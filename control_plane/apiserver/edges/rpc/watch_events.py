@@ -8,13 +8,13 @@ from typing import Final
 
 import orjson
 
+from argosy._base.pb import api_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs.watching import event_payload
 from argosy.control_plane.apiserver.state.cache.events import EventType
 from argosy.control_plane.apiserver.state.request import ApiRequest, WatchItem
 from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.pb import api_pb2 as pb
 
 _EVENTS: Final = {
     EventType.ADDED: pb.WatchEvent.ADDED,

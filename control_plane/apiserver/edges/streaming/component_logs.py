@@ -15,18 +15,18 @@ from datetime import UTC, datetime
 from typing import BinaryIO, Final
 from urllib.parse import parse_qsl
 
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._base.host import Clock
+from argosy._kube.objects import errors
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming.pipe import CHUNK_BYTES
 from argosy.control_plane.apiserver.config import Config
-from argosy.host import Clock
-from argosy.objects import errors
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.streaming.pipe import CHUNK_BYTES
 
 FOLLOW_POLL_S: Final = 0.25
 _PROCESS_NAME: Final = re.compile(r"(etcd|apiserver|controllers|scheduler|dns)-\d+|[a-z0-9][a-z0-9.-]*/proxy")
 _LOCAL_TIME: Final = re.compile(rb"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}")
-"""The time at the start of a line that `argosy.logs` wrote. The lines of a traceback have none."""
+"""The time at the start of a line that `argosy._base.logs` wrote. The lines of a traceback have none."""
 
 
 @dataclass(frozen=True)

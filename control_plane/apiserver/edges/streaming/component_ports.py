@@ -10,10 +10,10 @@ import asyncio
 import contextlib
 from typing import Final
 
-from argosy.base.errors import describe_error
-from argosy.streaming.pipe import Pipe, StreamPipe, relay
-from argosy.streaming.session import SpdySession, Stream
-from argosy.streaming.spdy import SpdyError
+from argosy._base.errors import describe_error
+from argosy._wire.streaming.pipe import Pipe, StreamPipe, relay
+from argosy._wire.streaming.session import SpdySession, Stream
+from argosy._wire.streaming.spdy import SpdyError
 
 CONNECT_TIMEOUT_S: Final = 10.0
 

@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.objects.types import JsonObject
 
 OPTIONS_KINDS: Final = {
     "exec": "PodExecOptions",

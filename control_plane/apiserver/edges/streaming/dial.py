@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
-from argosy.base.ip_families import canonical_host
-from argosy.objects import errors as status
-from argosy.objects.certificate_requests import NODE_USER_PREFIX, node_user_name
-from argosy.objects.types import JsonObject
-from argosy.streaming import http1
-from argosy.streaming.http1 import HeaderList, HttpFailure, Response, Target
-from argosy.wire.renewed_tls import ReloadingTlsContext
+from argosy._base.ip_families import canonical_host
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.certificate_requests import NODE_USER_PREFIX, node_user_name
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.renewed_tls import ReloadingTlsContext
+from argosy._wire.streaming import http1
+from argosy._wire.streaming.http1 import HeaderList, HttpFailure, Response, Target
 
 DEFAULT_KUBELET_PORT: Final = 10250
 API_SERVER_DNS_NAME: Final = "kubernetes.default.svc"

@@ -9,17 +9,17 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 
-from argosy.control_plane.apiserver.edges.streaming import pods
-from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
-from argosy.objects import errors as status
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.streaming import remotecommand
-from argosy.streaming.exec_session import ExecSession, open_exec_streams, spdy_headers
-from argosy.streaming.http1 import HeaderList, HttpFailure, Response
-from argosy.streaming.remotecommand import (
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming import remotecommand
+from argosy._wire.streaming.exec_session import ExecSession, open_exec_streams, spdy_headers
+from argosy._wire.streaming.http1 import HeaderList, HttpFailure, Response
+from argosy._wire.streaming.remotecommand import (
     ExecOptions,
 )
+from argosy.control_plane.apiserver.edges.streaming import pods
+from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 
 
 def error_from_kubelet(code: int, text: str, pod: JsonObject, subresource: str) -> ApiError:

@@ -10,14 +10,14 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
-from argosy import versions
-from argosy.base import component_pods
-from argosy.objects import errors as status
-from argosy.objects.errors import FieldError
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.streaming import remotecommand
-from argosy.streaming.remotecommand import ExecOptions
+from argosy._base import component_pods
+from argosy._kube import versions
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.streaming import remotecommand
+from argosy._wire.streaming.remotecommand import ExecOptions
 
 QueryParameters = Mapping[str, Sequence[str]]
 LOG_BOOLEAN_OPTIONS: Final = ("follow", "previous", "timestamps", "insecureSkipTLSVerifyBackend")

@@ -24,8 +24,21 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy import versions
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._base.tasks import background
+from argosy._kube import versions
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.declared_features import WEBSOCKETS, declared_by
+from argosy._wire.streaming import http1, remotecommand, websocket
+from argosy._wire.streaming.exec_guard import GuardedExecPipe
+from argosy._wire.streaming.exec_session import spdy_headers
+from argosy._wire.streaming.pipe import Pipe, hijack_connection, relay, relay_session
+from argosy._wire.streaming.remotecommand import (
+    PORT_FORWARD_PROTOCOL,
+    PORT_FORWARD_TUNNEL_PROTOCOL,
+)
+from argosy._wire.streaming.websocket import requested_upgrade
 from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_proxyable
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.control_plane.apiserver.edges.streaming import pods
@@ -36,19 +49,6 @@ from argosy.control_plane.apiserver.edges.streaming.request_state import (
     audit_and_flow_headers,
     audit_response_started,
 )
-from argosy.objects import errors as status
-from argosy.objects.types import JsonObject
-from argosy.scheduling.declared_features import WEBSOCKETS, declared_by
-from argosy.streaming import http1, remotecommand, websocket
-from argosy.streaming.exec_guard import GuardedExecPipe
-from argosy.streaming.exec_session import spdy_headers
-from argosy.streaming.pipe import Pipe, hijack_connection, relay, relay_session
-from argosy.streaming.remotecommand import (
-    PORT_FORWARD_PROTOCOL,
-    PORT_FORWARD_TUNNEL_PROTOCOL,
-)
-from argosy.streaming.websocket import requested_upgrade
-from argosy.tasks import background
 
 FORWARDED_UPGRADE_HEADERS: Final = (
     "connection",

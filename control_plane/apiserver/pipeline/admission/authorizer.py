@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from argosy.cel import metering
-from argosy.cel.environment import OPAQUE_TYPE_PREFIX
-from argosy.cel.functions import to_python
-from argosy.cel.nul_strings import preserve_nul_in_result
+from argosy._kube.cel import metering
+from argosy._kube.cel.environment import OPAQUE_TYPE_PREFIX
+from argosy._kube.cel.functions import to_python
+from argosy._kube.cel.nul_strings import preserve_nul_in_result
+from argosy._kube.objects import names
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects import names
 
 Json = Any
 AuthorizeFunction = Callable[[AuthzAttributes], AuthzDecision]

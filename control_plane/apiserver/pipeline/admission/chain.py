@@ -12,13 +12,13 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
-from argosy.kinds.kind import Kind
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 GroupResource = tuple[str, str]
 """An API group and a plural resource name."""

@@ -14,9 +14,9 @@ from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, Final
 
-from argosy.cel import metering
-from argosy.cel.environment import BoundVariables, Environment, Expression
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel import metering
+from argosy._kube.cel.environment import BoundVariables, Environment, Expression
+from argosy._kube.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.admission import authorizer
 from argosy.control_plane.apiserver.types.cel import patch_types
 from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder, to_cel_value

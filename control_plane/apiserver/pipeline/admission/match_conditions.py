@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.authorizer import build_authorizer_variable
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
-from argosy.objects.types import JsonObject
 
 
 def build_cel_variables(request: JsonObject, attributes: AdmissionAttributes) -> dict[str, Any]:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
-from argosy.objects import errors, meta
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
 
 
 class NamespaceLookup:

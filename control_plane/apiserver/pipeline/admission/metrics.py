@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from argosy.host import Clock
-from argosy.wire.histogram import Histogram
+from argosy._base.host import Clock
+from argosy._wire.metrics.histogram import Histogram
 
 if TYPE_CHECKING:
-    from argosy.daemon.exposition import MetricLines
+    from argosy._wire.metrics.exposition import MetricLines
 
 STEP_LATENCY_BUCKETS_S: Final = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5)
 WEBHOOK_LATENCY_BUCKETS_S: Final = (*STEP_LATENCY_BUCKETS_S, 10.0, 25.0)
@@ -85,7 +85,7 @@ class AdmissionMetrics:
 
     def metric_families(self) -> Iterator[MetricLines]:
         """Yield each admission metric family in the Prometheus text format."""
-        from argosy.daemon.exposition import render_family, render_histogram
+        from argosy._wire.metrics.exposition import render_family, render_histogram
 
         name, call = "apiserver_admission_", ("name", "type", "operation")
         yield render_histogram(

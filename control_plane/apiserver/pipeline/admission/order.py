@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from argosy import versions
+from argosy._base.host import Host
+from argosy._kube import versions
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
 from argosy.control_plane.apiserver.config import Config
@@ -58,7 +59,6 @@ from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.host import Host
 
 PLUGIN_GATES = {
     ClusterTrustBundleAttest.name: "ClusterTrustBundle",
@@ -66,7 +66,7 @@ PLUGIN_GATES = {
     PodResizeValidator.name: "PodResizeAdmission",
     PodTopologyLabels.name: "PodTopologyLabelsAdmission",
 }
-"""The entries of `argosy.versions.table` without which these plugins do not run."""
+"""The entries of `argosy._kube.versions.table` without which these plugins do not run."""
 
 
 def build_admission_plugins(

@@ -10,15 +10,15 @@ import ipaddress
 from collections.abc import Sequence
 from typing import Final
 
+from argosy._base.host import Host
+from argosy._kube.kinds.networking import ip_address, service_cidr
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.allocate.ranges import AddressRange, RangeExhausted
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
-from argosy.host import Host
-from argosy.kinds.networking import ip_address, service_cidr
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 IP_ADDRESS_KEY_PREFIX: Final = f"{REGISTRY_PREFIX}{ip_address.GROUP}/{ip_address.IP_ADDRESS.plural}/"
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Sequence
 
-from argosy.objects import errors
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 
 HEADLESS_CLUSTER_IP = "None"
 SINGLE_STACK = "SingleStack"

@@ -11,8 +11,8 @@ import ipaddress
 from collections.abc import Callable
 from typing import Final
 
+from argosy._base.host import Rng
 from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
-from argosy.host import Rng
 
 NODE_PORT_KEY_PREFIX: Final = REGISTRY_PREFIX + "argosy/servicenodeports/"
 RANDOM_PROBES: Final = 64

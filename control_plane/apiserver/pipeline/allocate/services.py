@@ -15,6 +15,12 @@ from typing import Final
 
 import orjson
 
+from argosy._base.host import Rng
+from argosy._kube.kinds.core.service import TYPES_WITH_NODE_PORTS, needs_health_check_port, needs_node_ports
+from argosy._kube.kinds.core.service_validation import TYPES_WITH_CLUSTER_IP, validate_cluster_ips
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.allocate import families
 from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_ADDRESS_KEY_PREFIX, ServiceIpPool
 from argosy.control_plane.apiserver.pipeline.allocate.families import HEADLESS_CLUSTER_IP
@@ -22,12 +28,6 @@ from argosy.control_plane.apiserver.pipeline.allocate.ranges import NODE_PORT_KE
 from argosy.control_plane.apiserver.state.cache.feeder import KeySet
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.storage.store import NO_ALLOCATIONS, AllocationConflict, Allocations
-from argosy.host import Rng
-from argosy.kinds.core.service import TYPES_WITH_NODE_PORTS, needs_health_check_port, needs_node_ports
-from argosy.kinds.core.service_validation import TYPES_WITH_CLUSTER_IP, validate_cluster_ips
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 PORT_ALLOCATED_MESSAGE: Final = "provided port is already allocated"
 MAX_REMEMBERED_CONFLICTS: Final = 4096

@@ -12,8 +12,11 @@ from dataclasses import dataclass
 from functools import cache, lru_cache
 from typing import Final, NamedTuple
 
-from argosy.cel.environment import Environment, Expression
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.environment import Environment, Expression
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.crd.rule_costs import (
     NodeCostChecker,
     SchemaCostTracker,
@@ -21,9 +24,6 @@ from argosy.control_plane.apiserver.pipeline.crd.rule_costs import (
 )
 from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
-from argosy.objects import errors
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 _STRINGS: Final = re.compile(r"[rRbB]*(\"\"\"[\s\S]*?\"\"\"|'''[\s\S]*?'''|\"(\\.|[^\"\\\n])*\"|'(\\.|[^'\\\n])*')")
 _OLD_SELF: Final = re.compile(r"(?<![\w.])oldSelf\b")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from argosy.kinds.kind import Column
-from argosy.objects import durations
-from argosy.objects.types import JsonObject
-from argosy.sdk import json_paths
+from argosy._kube.kinds.kind import Column
+from argosy._kube.objects import durations
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk import json_paths
 
 DEFAULT_AGE_COLUMN: Final[JsonObject] = {
     "name": "Age",

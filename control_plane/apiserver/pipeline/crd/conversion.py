@@ -11,14 +11,14 @@ from typing import Any, Final
 
 import orjson
 
+from argosy._base.host import Rng
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import count_within
 from argosy.control_plane.apiserver.pipeline.crd.custom_codec import ConvertFunction
 from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient, WebhookError
 from argosy.control_plane.apiserver.types.schema.metadata import validate_annotations, validate_labels
-from argosy.host import Rng
-from argosy.objects import errors, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.wire.rpc import count_within
 
 WEBHOOK_TIMEOUT_S: Final = 30.0
 MAX_BATCH_OBJECTS: Final = 500

@@ -13,14 +13,14 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 
 import orjson
 
+from argosy._kube.kinds.kind import ServedVersion
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.schema.structural import prune_and_default
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
-from argosy.kinds.kind import ServedVersion
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 ConvertFunction = Callable[[Sequence[JsonObject], str], Awaitable[list[JsonObject]]]
 """A function that converts objects to an apiVersion, preserving their order. It raises ApiError on failure."""

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion
 from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION, META_V1_PREFIX
 from argosy.control_plane.apiserver.types.schema.structural.structure import META_FIELDS
-from argosy.objects.types import JsonObject
 
 REFERENCED_DEFINITIONS: Final = (META_V1_PREFIX + "ObjectMeta", META_V1_PREFIX + "ListMeta")
 """The built-in definitions that those of custom resources refer to."""

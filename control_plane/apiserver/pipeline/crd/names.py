@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.kinds.extensions.custom_resource_definition import ESTABLISHED_CONDITION, NAMES_ACCEPTED_CONDITION
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
+from argosy._kube.kinds.extensions.custom_resource_definition import ESTABLISHED_CONDITION, NAMES_ACCEPTED_CONDITION
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 
 API_APPROVAL_ANNOTATION: Final = "api-approved.kubernetes.io"
 API_APPROVAL_CONDITION: Final = "KubernetesAPIApprovalPolicyConformant"

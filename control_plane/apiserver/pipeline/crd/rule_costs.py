@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.cel.environment import Expression
+from argosy._kube.cel.environment import Expression
+from argosy._kube.objects.errors import FieldError, forbidden_field
 from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import MAX_UINT64
 from argosy.control_plane.apiserver.types.cel.costs.data_types import DYN_TYPE, MAX_REQUEST_BYTES, SizedTypeCache
 from argosy.control_plane.apiserver.types.cel.costs.estimator import CostEstimator
 from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
-from argosy.objects.errors import FieldError, forbidden_field
 
 RULE_COST_LIMIT: Final = 10_000_000
 SCHEMA_COST_LIMIT: Final = 100_000_000

@@ -12,8 +12,8 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.cel import error_messages
-from argosy.cel.budget import (
+from argosy._kube.cel import error_messages
+from argosy._kube.cel.budget import (
     BUDGET_EXHAUSTED_MESSAGE,
     EVALUATION_BASE_COST,
     SUBEXPRESSION_COST,
@@ -21,7 +21,9 @@ from argosy.cel.budget import (
     CostBudget,
     count_values,
 )
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import CauseType, FieldError
 from argosy.control_plane.apiserver.pipeline.crd.cel_rules import OLD_SELF_LIST_VARIABLE, CelRule, compile_rules
 from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.cel import split_evaluation
@@ -34,8 +36,6 @@ from argosy.control_plane.apiserver.types.schema.structural.structure import (
     list_map_key,
 )
 from argosy.control_plane.apiserver.types.schema.structural.values import MISSING
-from argosy.objects import errors
-from argosy.objects.errors import CauseType, FieldError
 
 _REASONS: Final = {
     "FieldValueInvalid": (CauseType.INVALID, "Invalid value"),

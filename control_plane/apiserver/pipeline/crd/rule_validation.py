@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from argosy._kube.objects.errors import FieldError, invalid_value, not_supported, required
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.crd.cel_rules import field_path_exists
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
-from argosy.objects.errors import FieldError, invalid_value, not_supported, required
-from argosy.objects.types import JsonObject
 
 VALIDATIONS_KEY: Final = "x-kubernetes-validations"
 ALLOWED_REASONS: Final = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")

@@ -10,7 +10,20 @@ import dataclasses
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from argosy.cel.patterns import PatternError, compile_pattern
+from argosy._kube.cel.patterns import PatternError, compile_pattern
+from argosy._kube.kinds.extensions.crd_validation import MAX_SELECTABLE_FIELDS
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import (
+    FieldError,
+    duplicate,
+    forbidden_field,
+    invalid_value,
+    not_supported,
+    required,
+    too_many,
+)
+from argosy._kube.objects.types import FieldPath, JsonObject
+from argosy._sdk import json_paths
 from argosy.control_plane.apiserver.pipeline.crd import cel_rules
 from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import CelRuleEvaluator
 from argosy.control_plane.apiserver.pipeline.crd.rule_validation import validate_rule_fields
@@ -23,19 +36,6 @@ from argosy.control_plane.apiserver.types.schema.structural.structure import (
     is_plain_value,
     parse_schema,
 )
-from argosy.kinds.extensions.crd_validation import MAX_SELECTABLE_FIELDS
-from argosy.objects import meta
-from argosy.objects.errors import (
-    FieldError,
-    duplicate,
-    forbidden_field,
-    invalid_value,
-    not_supported,
-    required,
-    too_many,
-)
-from argosy.objects.types import FieldPath, JsonObject
-from argosy.sdk import json_paths
 
 SCHEMA_TYPES: Final = ("array", "boolean", "integer", "number", "object", "string")
 _UNSUPPORTED_KEYWORDS: Final = (

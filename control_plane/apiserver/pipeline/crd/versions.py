@@ -10,11 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.pipeline.crd.columns import printer_columns
-from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import CelRuleEvaluator
-from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, values
-from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode, parse_schema
-from argosy.kinds.kind import (
+from argosy._kube.kinds.kind import (
     CLIENT_METADATA_FIELDS,
     FieldGetter,
     Kind,
@@ -27,10 +23,14 @@ from argosy.kinds.kind import (
     scale_subresource,
     status_subresource,
 )
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
-from argosy.sdk import json_paths
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk import json_paths
+from argosy.control_plane.apiserver.pipeline.crd.columns import printer_columns
+from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import CelRuleEvaluator
+from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, values
+from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode, parse_schema
 
 MAX_REPLICAS: Final = (1 << 31) - 1
 

@@ -12,7 +12,13 @@ import contextvars
 from collections.abc import Callable, Coroutine
 from typing import Any, Final, TypeVar
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.kinds.chaos import api_fault, api_fault_rules
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError, shorten
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.faults import trigger
 from argosy.control_plane.apiserver.pipeline.faults.selector import FaultSelector
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
@@ -22,12 +28,6 @@ from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCa
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
-from argosy.kinds.chaos import api_fault, api_fault_rules
-from argosy.objects import meta
-from argosy.objects.errors import ApiError, shorten
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 T = TypeVar("T")
 StatusChange = Callable[[JsonObject], JsonObject]

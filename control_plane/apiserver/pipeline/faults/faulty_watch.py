@@ -11,14 +11,14 @@ from collections import deque
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.faults import stale_reads, trigger
 from argosy.control_plane.apiserver.pipeline.faults.active_fault import ActiveFault
 from argosy.control_plane.apiserver.pipeline.verbs import watching
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.cache.watcher import MAX_BUFFERED_BYTES, MAX_BUFFERED_EVENTS, CacheWatcher
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 REPEAT_INTERVAL_S: Final = 1.0
 """How long a new watch lives under watchDrop or watchExpire without a count, so that clients do not spin."""

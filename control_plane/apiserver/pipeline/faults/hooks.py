@@ -7,10 +7,10 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Protocol
 
+from argosy._wire.rpc import Code, RpcError
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
-from argosy.wire.rpc import Code, RpcError
 
 Result = ObjectResult | ListResult | WatchResult
 Handler = Callable[[ApiRequest], Awaitable[Result]]

@@ -9,6 +9,15 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
+from argosy._base.tasks import background
+from argosy._diagnosis.recording.file_format import encode_line
+from argosy._diagnosis.recording.part import PartWriter
+from argosy._kube.kinds.chaos.api_fault import API_FAULT
+from argosy._kube.kinds.chaos.api_fault_rules import WATCH_EFFECTS, WRITES
+from argosy._kube.kinds.chaos.group import GROUP
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.faults import request_effects, servers, stale_reads
 from argosy.control_plane.apiserver.pipeline.faults.active_fault import ActiveFault
 from argosy.control_plane.apiserver.pipeline.faults.faulty_watch import FaultyWatch
@@ -19,15 +28,6 @@ from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import INDEX_ALL
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.kinds.chaos.api_fault import API_FAULT
-from argosy.kinds.chaos.api_fault_rules import WATCH_EFFECTS, WRITES
-from argosy.kinds.chaos.group import GROUP
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.recording.file_format import encode_line
-from argosy.recording.part import PartWriter
-from argosy.tasks import background
 
 CONFIRM_TIMEOUT_S: Final = 10.0
 """How long the other API servers have to confirm a fault before they are taken to be down."""

@@ -9,6 +9,9 @@ from typing import Any, Final
 
 import orjson
 
+from argosy._kube.objects import errors, field_selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.faults import trigger
 from argosy.control_plane.apiserver.pipeline.faults.active_fault import ActiveFault, run_as_server
 from argosy.control_plane.apiserver.pipeline.faults.hooks import ConnectionDropped, Handler, Result
@@ -17,9 +20,6 @@ from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, RevisionConflict, StoredValue
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.decode.request_body import APPLY_MEDIA_TYPE, decode_body
-from argosy.objects import errors, field_selectors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 Effect = Callable[[ActiveFault, str, Handler, ApiRequest], Awaitable[Result]]
 """Handles a request that a fault selects. It also takes the object's name and the handler to use otherwise."""

@@ -6,13 +6,13 @@ import re
 from fnmatch import fnmatchcase
 from typing import Final
 
+from argosy._kube.kinds.chaos import api_fault_rules as rules
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs.watching import client_of
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
-from argosy.kinds.chaos import api_fault_rules as rules
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 SERVICE_ACCOUNT_PREFIX: Final = "system:serviceaccount:"
 

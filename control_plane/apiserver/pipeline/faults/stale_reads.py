@@ -10,13 +10,13 @@ import contextlib
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.pipeline.faults.active_fault import ActiveFault
 from argosy.control_plane.apiserver.pipeline.faults.hooks import Handler, Result
 from argosy.control_plane.apiserver.pipeline.verbs import list_options, reads, watching
 from argosy.control_plane.apiserver.pipeline.verbs.context import build_object_result, not_found_error
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, WatchItem, WatchResult
-from argosy.objects.errors import ApiError
 
 
 def view_revision(fault: ActiveFault) -> int:

@@ -6,10 +6,10 @@ import hashlib
 import math
 from typing import Final
 
-from argosy.kinds.chaos import api_fault_rules as rules
-from argosy.objects import conditions, durations
-from argosy.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
-from argosy.objects.types import JsonObject
+from argosy._kube.kinds.chaos import api_fault_rules as rules
+from argosy._kube.objects import conditions, durations
+from argosy._kube.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
+from argosy._kube.objects.types import JsonObject
 
 MAX_FIRINGS: Final = 10
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from argosy._kube.kinds.auth.certificate_signing_request import timestamped_conditions
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
-from argosy.kinds.auth.certificate_signing_request import timestamped_conditions
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 
 async def serve_csr_approval(context: HandlerContext, request: ApiRequest) -> ObjectResult:

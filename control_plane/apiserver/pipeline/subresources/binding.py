@@ -6,7 +6,10 @@ from dataclasses import replace
 
 import orjson
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, errors, meta, names
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
@@ -14,9 +17,6 @@ from argosy.control_plane.apiserver.pipeline.verbs.update import check_precondit
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import conditions, errors, meta, names
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 BINDING_KIND = body.ExpectedKind("", "v1", "Binding")
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
-from argosy.objects import errors
 
 SubresourceResult = ObjectResult | ListResult | WatchResult
 SubresourceHandler = Callable[[HandlerContext, ApiRequest], Awaitable[ObjectResult]]

@@ -10,7 +10,10 @@ from typing import Final
 
 import orjson
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import conditions, errors, meta, selectors
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
@@ -18,9 +21,6 @@ from argosy.control_plane.apiserver.pipeline.verbs.delete import DeleteOptions, 
 from argosy.control_plane.apiserver.pipeline.verbs.update import guaranteed_update
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, WriteOptions
-from argosy.objects import conditions, errors, meta, selectors
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 MAX_DISRUPTED_PODS: Final = 2000
 EVICTION_KIND: Final = body.ExpectedKind("policy", "v1", "Eviction", other_api_versions=("policy/v1beta1",))

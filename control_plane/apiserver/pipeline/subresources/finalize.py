@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 async def serve_namespace_finalize(context: HandlerContext, request: ApiRequest) -> ObjectResult:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs import apply, body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, build_object_result
 from argosy.control_plane.apiserver.pipeline.verbs.patch import apply_patch
@@ -20,7 +21,6 @@ from argosy.control_plane.apiserver.pipeline.verbs.update import (
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, PatchType
 from argosy.control_plane.apiserver.types.patch.patches import parse_patch
-from argosy.objects.types import JsonObject
 
 MergeFunction = Callable[[HandlerContext, JsonObject, JsonObject], JsonObject]
 """A function (context, sent, old) that returns the new object, taking only the allowed fields from `sent`."""

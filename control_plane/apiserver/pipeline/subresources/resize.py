@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from argosy._kube.kinds.pod import resize as pod_resize
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.subresources.partial_update import (
     serve_partial_update,
     with_generate_name,
 )
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
-from argosy.kinds.pod import resize as pod_resize
-from argosy.objects.types import JsonObject
 
 
 async def serve_pod_resize(context: HandlerContext, request: ApiRequest) -> ObjectResult:

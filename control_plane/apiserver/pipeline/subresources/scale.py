@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import orjson
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs import apply, body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, entry_in_working_version
 from argosy.control_plane.apiserver.pipeline.verbs.patch import apply_patch
@@ -23,8 +25,6 @@ from argosy.control_plane.apiserver.types.managed_fields.applier import validate
 from argosy.control_plane.apiserver.types.managed_fields.entries import without_field
 from argosy.control_plane.apiserver.types.patch.patches import parse_patch
 from argosy.control_plane.apiserver.types.schema.replicas import build_scale, set_replicas, spec_replicas_path
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 SCALE_KIND = body.ExpectedKind("autoscaling", "v1", "Scale")
 

@@ -9,7 +9,10 @@ from typing import Final
 
 import orjson
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.node_authorizer import is_node_user, node_name
 from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
@@ -18,9 +21,6 @@ from argosy.control_plane.apiserver.pipeline.admission.plugins.service_account i
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
-from argosy.objects import errors, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 TOKEN_REQUEST_KIND: Final = body.ExpectedKind("authentication.k8s.io", "v1", "TokenRequest")
 DEFAULT_EXPIRATION_S: Final = 3600

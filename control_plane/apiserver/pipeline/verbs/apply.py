@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import orjson
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, build_object_result
 from argosy.control_plane.apiserver.pipeline.verbs.create import create_object
@@ -20,8 +22,6 @@ from argosy.control_plane.apiserver.types.decode.request_body import decode_body
 from argosy.control_plane.apiserver.types.managed_fields import recorder as managed_fields
 from argosy.control_plane.apiserver.types.managed_fields.applier import conversion_error
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
 
 
 async def server_side_apply(context: HandlerContext, request: ApiRequest) -> ObjectResult:

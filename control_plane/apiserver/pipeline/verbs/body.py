@@ -5,6 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MAX_FIELD_MANAGER_LENGTH
 from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType
 from argosy.control_plane.apiserver.state.resources import ServedResource
@@ -21,9 +24,6 @@ from argosy.control_plane.apiserver.types.decode.request_body import (
 from argosy.control_plane.apiserver.types.protobuf import supports_protobuf
 from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
 from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema, SchemaRegistry
-from argosy.objects import errors
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 FIELD_VALIDATION_STRICT = "Strict"
 FIELD_VALIDATION_IGNORE = "Ignore"

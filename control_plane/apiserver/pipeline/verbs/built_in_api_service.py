@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, build_object_result, not_found_error
 from argosy.control_plane.apiserver.pipeline.verbs.update import admit_and_validate_update, guaranteed_update
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, PatchType
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 V1: Final = "v1.metrics.k8s.io"
 V1BETA1: Final = "v1beta1.metrics.k8s.io"

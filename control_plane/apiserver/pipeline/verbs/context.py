@@ -6,6 +6,9 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from argosy._base.host import Host
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import attributes_for_request
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionChain
@@ -20,9 +23,6 @@ from argosy.control_plane.apiserver.state.storage.etcd import RequestTooLarge
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, undecryptable_error
 from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.host import Host
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

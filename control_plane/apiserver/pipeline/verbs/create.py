@@ -7,7 +7,14 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.kinds.chaos.api_fault import API_FAULT
+from argosy._kube.kinds.empty_fields import validate_empty_fields
+from argosy._kube.kinds.gated_fields import drop_disabled_fields
+from argosy._kube.kinds.pod.pod import POD
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.allocate.services import is_service_request
 from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers, pod_validation_cache
@@ -24,13 +31,6 @@ from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.state.storage.store import AllocationConflict, RevisionConflict
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
-from argosy.kinds.chaos.api_fault import API_FAULT
-from argosy.kinds.empty_fields import validate_empty_fields
-from argosy.kinds.gated_fields import drop_disabled_fields
-from argosy.kinds.pod.pod import POD
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 MAX_GENERATE_NAME_ATTEMPTS: Final = 8
 MAX_ALLOCATION_ATTEMPTS: Final = 16

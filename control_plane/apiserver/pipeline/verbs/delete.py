@@ -11,7 +11,12 @@ from typing import Final
 
 import orjson
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.kinds.kind import DefaultGcPolicy, Kind, no_delete_preparation
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import reads
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
@@ -35,11 +40,6 @@ from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
 from argosy.control_plane.apiserver.types.decode.request_body import decode_body
 from argosy.control_plane.apiserver.types.schema.metadata import FOREGROUND_FINALIZER, ORPHAN_FINALIZER
-from argosy.kinds.kind import DefaultGcPolicy, Kind, no_delete_preparation
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
 
 CONCURRENT_DELETES: Final = 16
 PROPAGATION_POLICIES: Final = ("Foreground", "Background", "Orphan")

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from argosy._kube.objects.types import FieldPath, JsonObject
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.objects.types import FieldPath, JsonObject
 
 
 @contextmanager

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest
@@ -13,8 +15,6 @@ from argosy.control_plane.apiserver.types.managed_fields.entries import decode_m
 from argosy.control_plane.apiserver.types.managed_fields.merge import matches_type
 from argosy.control_plane.apiserver.types.managed_fields.walk import FieldChanges, compare_objects
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, SchemaRegistry
-from argosy.kinds.kind import Kind
-from argosy.objects.types import JsonObject
 
 MAX_FIELD_MANAGER_LENGTH: Final = 128
 DEFAULT_FIELD_MANAGER: Final = "unknown"

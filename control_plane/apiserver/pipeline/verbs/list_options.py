@@ -12,9 +12,9 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError, FieldError
 from argosy.control_plane.apiserver.state.request import ListOptions
-from argosy.objects import errors
-from argosy.objects.errors import ApiError, FieldError
 
 MATCH_NOT_OLDER_THAN: Final = "NotOlderThan"
 MATCH_EXACT: Final = "Exact"

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import orjson
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs import apply, body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, build_object_result
 from argosy.control_plane.apiserver.pipeline.verbs.update import (
@@ -27,8 +29,6 @@ from argosy.control_plane.apiserver.types.schema.schemas import (
     invalid_patch_error,
     strict_decoding_message,
 )
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 
 async def patch(context: HandlerContext, request: ApiRequest) -> ObjectResult:

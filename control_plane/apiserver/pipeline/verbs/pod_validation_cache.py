@@ -10,10 +10,10 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects import generate, names
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.plugins.service_account import TOKEN_VOLUME_PREFIX
 from argosy.control_plane.apiserver.types.memo import BoundedCache
-from argosy.objects import generate, names
-from argosy.objects.types import JsonObject
 
 MAX_CACHED_POD_BYTES: Final = 16 << 10
 VALID_POD_KEYS: Final = BoundedCache[bytes, None](128)

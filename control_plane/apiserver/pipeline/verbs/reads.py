@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from functools import partial
 from itertools import islice
 
+from argosy._base.tasks.slices import SLICE_ITEMS, map_in_slices
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.pipeline.verbs import list_options
 from argosy.control_plane.apiserver.pipeline.verbs import selection as selections
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
@@ -24,8 +26,6 @@ from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCa
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
 from argosy.control_plane.apiserver.state.storage.etcd import FutureRevision, RevisionCompacted
 from argosy.control_plane.apiserver.state.storage.store import PAGE_ITEMS, StoredValue, undecryptable_error
-from argosy.objects import errors
-from argosy.tasks.slices import SLICE_ITEMS, map_in_slices
 
 FUTURE_REVISION_TIMEOUT_S = 3.0
 

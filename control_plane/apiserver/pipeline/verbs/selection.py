@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import errors, field_selectors, meta, selectors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs.context import preconvert_entries
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.objects import errors, field_selectors, meta, selectors
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

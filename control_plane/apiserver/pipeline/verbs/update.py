@@ -11,7 +11,15 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import Final
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.kinds.empty_fields import validate_empty_fields, validate_empty_update
+from argosy._kube.kinds.gated_fields import drop_disabled_fields
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.kinds.pod.pod import POD
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.crd.custom_codec import CustomResourceEntry
 from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers
@@ -38,14 +46,6 @@ from argosy.control_plane.apiserver.state.storage.store import (
 )
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
-from argosy.kinds.empty_fields import validate_empty_fields, validate_empty_update
-from argosy.kinds.gated_fields import drop_disabled_fields
-from argosy.kinds.kind import Kind
-from argosy.kinds.pod.pod import POD
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 MAX_CONFLICT_ATTEMPTS: Final = 64
 """The maximum attempts of a conflicting write. Upstream has no limit, but a client times out long before this one."""

@@ -8,6 +8,9 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import count_within
 from argosy.control_plane.apiserver.pipeline.verbs import list_options
 from argosy.control_plane.apiserver.pipeline.verbs import selection as selections
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, preconvert_entries
@@ -20,9 +23,6 @@ from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceVe
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.request import ApiRequest, WatchItem, WatchResult
 from argosy.control_plane.apiserver.types import offload
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
-from argosy.wire.rpc import count_within
 
 MIN_WATCH_TIMEOUT_S: Final = 1800.0
 BOOKMARK_INTERVAL_S: Final = 60.0

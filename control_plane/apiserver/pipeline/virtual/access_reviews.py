@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
 from argosy.control_plane.apiserver.pipeline.virtual import review_selectors
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.control_plane.apiserver.types import offload
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
 
 AUTHORIZATION_GROUP = "authorization.k8s.io"
 

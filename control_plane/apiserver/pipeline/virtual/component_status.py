@@ -8,6 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._kube.kinds.core.component_status import COMPONENT_STATUS
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs import selection as selections
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
@@ -15,11 +20,6 @@ from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSyncer
-from argosy.host import Clock
-from argosy.kinds.core.component_status import COMPONENT_STATUS
-from argosy.objects import errors, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 LEASE_NAMES: Final = {"controller-manager": "kube-controller-manager", "scheduler": "kube-scheduler"}
 """The name of each component's Lease in kube-system."""

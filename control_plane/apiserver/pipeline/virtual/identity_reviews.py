@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from argosy._base.host import Host
+from argosy._kube.objects import errors
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.authentication import Authenticator
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
-from argosy.host import Host
-from argosy.objects import errors
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 
 def build_user_info(user: User) -> JsonObject:

@@ -8,10 +8,10 @@ from __future__ import annotations
 import contextlib
 from typing import Final
 
-from argosy.objects import field_selectors, names, selectors
-from argosy.objects.errors import FieldError, forbidden_field, invalid_value, required
-from argosy.objects.field_selectors import FieldRequirement, FieldSelectorError
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import field_selectors, names, selectors
+from argosy._kube.objects.errors import FieldError, forbidden_field, invalid_value, required
+from argosy._kube.objects.field_selectors import FieldRequirement, FieldSelectorError
+from argosy._kube.objects.types import JsonObject
 
 RESOURCE_ATTRIBUTES_PATH: Final = "spec.resourceAttributes"
 _WITH_VALUES: Final = ("In", "NotIn")

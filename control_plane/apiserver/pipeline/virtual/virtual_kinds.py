@@ -6,12 +6,12 @@ from collections.abc import Awaitable, Callable, Mapping
 
 import orjson
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
 
 CreateHandler = Callable[[ApiRequest, JsonObject], Awaitable[JsonObject]]
 """A function from a request and its decoded body to the response object."""

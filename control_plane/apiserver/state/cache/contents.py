@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from argosy._kube.kinds.kind import FieldGetter
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.ordered_entries import OrderedEntries
-from argosy.kinds.kind import FieldGetter
 
 
 class CacheContents:

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.pb import etcd_pb2 as pb
 
 
 class NewestChanges:

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import orjson
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.kinds.core import service
+from argosy._kube.kinds.kind import ServedVersion
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.types.protobuf import encode_raw, unwrap_list_item, wrap_list_item
-from argosy.kinds.core import service
-from argosy.kinds.kind import ServedVersion
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 class CacheEntry:

@@ -31,7 +31,13 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, Protocol
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.tasks import background
+from argosy._base.tasks.slices import SLICE_ITEMS, map_in_slices
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.rpc import RpcError
 from argosy.control_plane.apiserver.state.cache.contents import CacheContents
 from argosy.control_plane.apiserver.state.cache.continuity import NewestChanges
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
@@ -47,12 +53,6 @@ from argosy.control_plane.apiserver.state.storage.etcd import (
 )
 from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, StoredValue
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.tasks import background
-from argosy.tasks.slices import SLICE_ITEMS, map_in_slices
-from argosy.wire.rpc import RpcError
 
 INITIAL_RETRY_DELAY_S: Final = 0.1
 MAX_RETRY_DELAY_S: Final = 1.0

@@ -11,9 +11,9 @@ from collections import OrderedDict
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from argosy._kube.objects.selectors import Operator, Selector
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.ordered_entries import OrderedEntries
-from argosy.objects.selectors import Operator, Selector
 
 MAX_CACHED_SELECTORS: Final = 16
 MAX_INDEXED_LABELS: Final = 8

@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
+from argosy._kube.kinds.kind import FieldGetter
+from argosy._kube.objects.selectors import Selector
 from argosy.control_plane.apiserver.state.cache.contents import CacheContents
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import ObjectChange
@@ -17,8 +19,6 @@ from argosy.control_plane.apiserver.state.cache.history import ChangeHistory
 from argosy.control_plane.apiserver.state.cache.label_views import LabelSelectorCache
 from argosy.control_plane.apiserver.state.cache.ordered_entries import OrderedEntries
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
-from argosy.kinds.kind import FieldGetter
-from argosy.objects.selectors import Selector
 
 INDEX_ALL: Final = ""
 INDEX_BY_NAMESPACE: Final = "metadata.namespace"

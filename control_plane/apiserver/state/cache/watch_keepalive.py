@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy.tasks import background
+from argosy._base.tasks import background
 
 IDLE_BEFORE_PROBE_S: Final = 2.0
 PROBE_TIMEOUT_S: Final = 1.0

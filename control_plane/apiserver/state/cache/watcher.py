@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import TYPE_CHECKING, Final, Protocol
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType, ObjectChange
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.state.request import ApiRequest

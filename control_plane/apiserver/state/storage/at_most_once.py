@@ -22,6 +22,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.tasks import background
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.state.storage.etcd import (
     EtcdClient,
     ResponseLost,
@@ -32,9 +35,6 @@ from argosy.control_plane.apiserver.state.storage.etcd import (
 )
 from argosy.control_plane.apiserver.state.storage.keys import FENCE_KEY, PROGRESS_KEY, REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags
-from argosy.objects import errors
-from argosy.pb import etcd_pb2 as pb
-from argosy.tasks import background
 
 
 class CompareFailed(Exception):

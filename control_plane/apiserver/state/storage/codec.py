@@ -11,7 +11,7 @@ from typing import Final
 
 import orjson
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 _HEAD: Final = re.compile(rb'\{"apiVersion":"[^"\\]*","kind":"[^"\\]*","metadata":\{(?=")')
 

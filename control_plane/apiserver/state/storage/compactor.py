@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient, FutureRevision
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
 
 COMPACT_REV_KEY = b"compact_rev_key"
 COMPACTION_INTERVAL_S = 300.0

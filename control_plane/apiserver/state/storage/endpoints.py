@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from argosy.wire.rpc import Channel, Network, Tls
+from argosy._wire.rpc import Channel, Network, Tls
 
 
 @dataclass(frozen=True, eq=False)

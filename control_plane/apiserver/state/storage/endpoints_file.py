@@ -10,8 +10,8 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from argosy import logs
-from argosy.files import atomic_file
+from argosy._base import logs
+from argosy._base.files import atomic_file
 
 log = logs.get("apiserver.state.storage.endpoints_file")
 

@@ -1,6 +1,6 @@
 """An etcd v3 client for ranges, transactions and watches, with failover between endpoints.
 
-It runs over `argosy.wire.rpc.Channel` and works with both Argosy's etcd and upstream etcd (3.4 and newer). Its main
+It runs over `argosy._wire.rpc.Channel` and works with both Argosy's etcd and upstream etcd (3.4 and newer). Its main
 users are `store.py` and the watch cache.
 
 A gRPC message holds 64 MiB, but a page of 500 objects can be far larger. Argosy's etcd therefore also limits pages by
@@ -17,12 +17,12 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextvars import ContextVar
 from typing import Final, NamedTuple
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._kube.objects import errors
+from argosy._wire.rpc import Channel, Code, Network, RpcError, Tls
 from argosy.control_plane.apiserver.state.storage.endpoints import EtcdEndpoints
 from argosy.control_plane.apiserver.state.storage.keys import FENCE_KEY
 from argosy.control_plane.apiserver.state.storage.revisions import RevisionTracker
-from argosy.objects import errors
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
 ATTEMPT_TIMEOUT_S: Final = 2.0
 """The time limit for one attempt. A partitioned member never responds, and an election takes about a second."""

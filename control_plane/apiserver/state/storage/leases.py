@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._base.host import Clock
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.host import Clock
 
 LEASE_REUSE_S: Final = 60.0
 MAX_OBJECTS_PER_LEASE: Final = 1000

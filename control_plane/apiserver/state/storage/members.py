@@ -21,11 +21,11 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import RpcError
 from argosy.control_plane.apiserver.state.storage.endpoints import EtcdEndpoint, EtcdEndpoints, host_port_from_url
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile, StoredEndpoints
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import RpcError
 
 SYNC_INTERVAL_S: Final = 30.0
 MIN_SYNC_INTERVAL_S: Final = 1.0

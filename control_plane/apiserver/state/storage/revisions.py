@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from argosy import logs
-from argosy.pb import etcd_pb2 as pb
+from argosy._base import logs
+from argosy._base.pb import etcd_pb2 as pb
 
 log = logs.get("apiserver.state.storage.revisions")
 

@@ -12,6 +12,10 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Final
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.tasks import background
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.state.storage.at_most_once import AtMostOnceWriter, CompareFailed
 from argosy.control_plane.apiserver.state.storage.encryption.providers import (
     ENCRYPTED_PREFIX,
@@ -27,10 +31,6 @@ from argosy.control_plane.apiserver.state.storage.etcd import (
 )
 from argosy.control_plane.apiserver.state.storage.leases import LeasePool
 from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags, strip_tag
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.tasks import background
 
 _NO_KEY: Final = b"/registry"
 """A key that is never written, so reading it is a cheap way to get the current revision."""

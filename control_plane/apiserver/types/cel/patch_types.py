@@ -10,9 +10,9 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from argosy.cel.error_messages import CelError
-from argosy.cel.functions import to_python
-from argosy.cel.nul_strings import preserve_nul_in_result
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.cel.functions import to_python
+from argosy._kube.cel.nul_strings import preserve_nul_in_result
 
 OBJECT_RESULT_TYPES: Final = ("Object",)
 JSON_PATCH_RESULT_TYPES: Final = ("LIST<JSONPatch>",)

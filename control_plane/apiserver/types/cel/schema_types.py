@@ -13,9 +13,9 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from argosy._kube.objects import durations
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED_FIELDS, SchemaNode, parse_schema
-from argosy.objects import durations
-from argosy.objects.types import JsonObject
 
 PROTO_PACKAGE: Final = "rules"
 _TOKENS: Final = frozenset(("true", "false", "null", "in"))

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache, partial
 from typing import Any, Final
 
-from argosy.cel import error_messages
-from argosy.cel.environment import Environment, Expression
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel import error_messages
+from argosy._kube.cel.environment import Environment, Expression
+from argosy._kube.cel.error_messages import CelError
 
 _TOKEN: Final = re.compile(
     r"""//[^\n]*|[rRbB]*(?:\"{3}[\s\S]*?\"{3}|'{3}[\s\S]*?'{3}|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""

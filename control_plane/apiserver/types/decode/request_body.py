@@ -14,13 +14,13 @@ from typing import Any
 
 import orjson
 
-from argosy import yaml_io
+from argosy._base import yaml_io
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.decode.json_errors import find_syntax_error
 from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX, MEDIA_TYPE, ProtobufError, decode_envelope
 from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
-from argosy.objects import errors as status
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 JSON_MEDIA_TYPE = "application/json"
 YAML_MEDIA_TYPE = "application/yaml"

@@ -20,7 +20,13 @@ from typing import Any
 
 import orjson
 
-from argosy.base.well_known import LAST_APPLIED_ANNOTATION
+from argosy._base.well_known import LAST_APPLIED_ANNOTATION
+from argosy._kube.objects import errors as status
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.merge_patch import is_equal_ignoring_nulls
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.managed_fields.entries import (
     BEFORE_FIRST_APPLY_MANAGER,
     UPDATE_OPERATION,
@@ -54,12 +60,6 @@ from argosy.control_plane.apiserver.types.managed_fields.walk import (
 )
 from argosy.control_plane.apiserver.types.patch.errors import to_converter_message
 from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema
-from argosy.objects import errors as status
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.merge_patch import is_equal_ignoring_nulls
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 KUBECTL_MANAGER = "kubectl"
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, NamedTuple
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.managed_fields.field_set import (
     FieldSetNode,
     difference,
@@ -14,7 +15,6 @@ from argosy.control_plane.apiserver.types.managed_fields.field_set import (
     sorted_copy,
     union,
 )
-from argosy.objects.types import JsonObject
 
 UPDATE_OPERATION = "Update"
 APPLY_OPERATION = "Apply"

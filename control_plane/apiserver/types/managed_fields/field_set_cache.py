@@ -11,9 +11,9 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.managed_fields.field_set import FieldSetNode
 from argosy.control_plane.apiserver.types.memo import BoundedCache
-from argosy.objects.types import JsonObject
 
 MAX_CACHED_SETS: Final = 256
 MAX_KEY_BYTES: Final = 8 << 10

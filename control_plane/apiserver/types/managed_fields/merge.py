@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.types.managed_fields.field_set import FieldSetNode, format_path, is_member
 from argosy.control_plane.apiserver.types.managed_fields.walk import (
     ListKeyError,
@@ -18,7 +19,6 @@ from argosy.control_plane.apiserver.types.managed_fields.walk import (
     path_element,
 )
 from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, DEDUCED_TYPE, ScalarType, SchemaType, TypeKind
-from argosy.objects import meta
 
 MAX_VIOLATIONS = 20
 _REPEATED = "duplicate entries for key"

@@ -9,6 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.managed_fields.applier import ServerSideApply
 from argosy.control_plane.apiserver.types.managed_fields.entries import (
     APPLY_OPERATION,
@@ -32,9 +35,6 @@ from argosy.control_plane.apiserver.types.managed_fields.field_set import (
 from argosy.control_plane.apiserver.types.managed_fields.field_set_cache import cached_field_set, with_strings_blanked
 from argosy.control_plane.apiserver.types.managed_fields.walk import FieldChanges, ListKeyError, compare_objects
 from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 __all__ = ["server_side_apply", "update_managed_fields"]
 

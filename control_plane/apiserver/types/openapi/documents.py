@@ -13,7 +13,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 
-from argosy.api_types import tables
+from argosy._kube.api_types import tables
+from argosy._kube.kinds.kind import Kind
 from argosy.control_plane.apiserver.types.openapi import non_resource_operations
 from argosy.control_plane.apiserver.types.openapi.formats import V3_JSON, OpenApiFormat, Section, merge_sections
 from argosy.control_plane.apiserver.types.openapi.operations import (
@@ -25,7 +26,6 @@ from argosy.control_plane.apiserver.types.openapi.path_operation import PathOper
 from argosy.control_plane.apiserver.types.openapi.pieces import Document, Piece, compress_in_slices
 from argosy.control_plane.apiserver.types.schema import catalog as catalog_module
 from argosy.control_plane.apiserver.types.schema.catalog import CORE_DEFINITIONS, DefinitionCatalog, GroupVersionKind
-from argosy.kinds.kind import Kind
 
 V2_PROTOBUF_CONTENT_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 """The content type of v2 in protobuf. Clients request it with an @ before the version."""

@@ -12,10 +12,10 @@ from typing import Final
 
 import orjson
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.openapi import field_values, gnostic, v2, v3
 from argosy.control_plane.apiserver.types.openapi.path_operation import DefinitionLookup, PathOperation
 from argosy.control_plane.apiserver.types.openapi.pieces import Document, Piece
-from argosy.objects.types import JsonObject
 
 _GAP: Final = b"\0"
 """Marks where the members of an object belong. JSON text cannot contain this byte."""

@@ -11,13 +11,13 @@ from typing import Any
 
 import orjson
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.protobuf.wire import (
     LENGTH_DELIMITED,
     encode_tag,
     encode_varint,
     length_delimited,
 )
-from argosy.objects.types import JsonObject
 
 _METHODS = {"get": 2, "put": 3, "post": 4, "delete": 5, "options": 6, "head": 7, "patch": 8}
 

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from argosy._kube.kinds.kind import Kind, Subresource
 from argosy.control_plane.apiserver.types.openapi.parameters import (
     DELETE_PARAMETERS,
     LIST_PARAMETERS,
@@ -25,7 +26,6 @@ from argosy.control_plane.apiserver.types.openapi.path_operation import (
     PathOperation,
 )
 from argosy.control_plane.apiserver.types.schema.catalog import GroupVersionKind
-from argosy.kinds.kind import Kind, Subresource
 
 PATCH_TYPES: Final = (
     "application/json-patch+json",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 _BOOLEANS: Final = {
     "allowWatchBookmarks": "Allow bookmark events, which report a watch's progress while nothing changes.",

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog, GroupVersionKind
 from argosy.control_plane.apiserver.types.schema.definitions import META_V1_PREFIX
-from argosy.objects.types import JsonObject
 
 JSON_MEDIA_TYPE: Final = "application/json"
 MEDIA_TYPES: Final = (JSON_MEDIA_TYPE, "application/yaml", "application/vnd.kubernetes.protobuf")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.openapi import parameters
 from argosy.control_plane.apiserver.types.openapi.path_operation import (
     DefinitionLookup,
@@ -13,7 +14,6 @@ from argosy.control_plane.apiserver.types.openapi.path_operation import (
     body_schema,
     group_by_path,
 )
-from argosy.objects.types import JsonObject
 
 _DEFINITIONS: Final = "#/definitions/"
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.openapi import field_values, parameters
 from argosy.control_plane.apiserver.types.openapi.path_operation import (
     DefinitionLookup,
@@ -18,7 +19,6 @@ from argosy.control_plane.apiserver.types.openapi.path_operation import (
 )
 from argosy.control_plane.apiserver.types.schema.catalog import ref_name
 from argosy.control_plane.apiserver.types.schema.definitions import INT_OR_STRING_DEFINITION, QUANTITY_DEFINITION
-from argosy.objects.types import JsonObject
 
 _SCHEMAS: Final = "#/components/schemas/"
 

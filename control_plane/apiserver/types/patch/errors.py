@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from argosy.objects import errors as status
-from argosy.objects.errors import ApiError
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.errors import ApiError
 
 REJECTED_MESSAGE = "the server rejected our request due to an error in our request"
 

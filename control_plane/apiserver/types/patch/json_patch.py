@@ -13,11 +13,11 @@ from typing import Any
 import jsonpatch
 import orjson
 
+from argosy._kube.objects import errors as status
+from argosy._kube.objects import meta
+from argosy._kube.objects.merge_patch import is_json_equal
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.patch.errors import malformed_patch_error, rejected_patch_error
-from argosy.objects import errors as status
-from argosy.objects import meta
-from argosy.objects.merge_patch import is_json_equal
-from argosy.objects.types import JsonObject
 
 MAX_OPERATIONS = 10_000
 MAX_COPIED_BYTES = 3 * 1024 * 1024

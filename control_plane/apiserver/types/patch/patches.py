@@ -9,6 +9,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.merge_patch import apply_merge_patch, without_nulls
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.decode.request_body import (
     MAX_DEPTH,
     find_duplicate_fields,
@@ -24,10 +28,6 @@ from argosy.control_plane.apiserver.types.patch.errors import (
     to_converter_message,
 )
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, invalid_patch_error
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.merge_patch import apply_merge_patch, without_nulls
-from argosy.objects.types import JsonObject
 
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.merge_patch import without_nulls
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.patch.errors import format_go_value, malformed_patch_error, merge_error
 from argosy.control_plane.apiserver.types.patch.list_order import element_key, order_merged_list
 from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, SchemaType, StructField, TypeKind
-from argosy.objects import meta
-from argosy.objects.merge_patch import without_nulls
-from argosy.objects.types import JsonObject
 
 PATCH_DIRECTIVE = "$patch"
 RETAIN_KEYS_DIRECTIVE = "$retainKeys"

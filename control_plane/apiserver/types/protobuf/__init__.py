@@ -1,6 +1,6 @@
 """Converts between Kubernetes' protobuf encoding and JSON objects, for request bodies and responses."""
 
-from argosy.api_types.messages import supports_protobuf
+from argosy._kube.api_types.messages import supports_protobuf
 from argosy.control_plane.apiserver.types.protobuf.decoder import decode_envelope
 from argosy.control_plane.apiserver.types.protobuf.encoder import (
     encode,

@@ -1,7 +1,7 @@
 """Decodes Kubernetes protobuf bodies, in which Go clients send built-in kinds, to JSON objects.
 
-Messages are decoded by the field tables in `argosy.api_types`. The result is the JSON that Go would have written,
-without the zero values that Go always includes in protobuf.
+Messages are decoded by the field tables in `argosy._kube.api_types`. The result is the JSON that Go would have
+written, without the zero values that Go always includes in protobuf.
 """
 
 from __future__ import annotations
@@ -9,8 +9,9 @@ from __future__ import annotations
 import struct
 from typing import Any
 
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding, Message, ProtoField
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding, Message, ProtoField
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
 from argosy.control_plane.apiserver.types.protobuf.scalars import (
     decode_special_type,
@@ -28,7 +29,6 @@ from argosy.control_plane.apiserver.types.protobuf.wire import (
     read_varint,
     to_signed,
 )
-from argosy.objects.types import JsonObject
 
 _VARINTS = frozenset((FieldEncoding.BOOL, FieldEncoding.INT32, FieldEncoding.INT64))
 

@@ -19,8 +19,9 @@ from functools import cache, partial
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding, Message, ProtoField, json_fields
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding, Message, ProtoField, json_fields
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
 from argosy.control_plane.apiserver.types.protobuf.scalars import encode_special_type, encode_special_zero
 from argosy.control_plane.apiserver.types.protobuf.shared_values import SHARED_FIELDS, sharing
@@ -36,7 +37,6 @@ from argosy.control_plane.apiserver.types.protobuf.wire import (
     length_delimited,
     read_varint,
 )
-from argosy.objects.types import JsonObject
 
 MAX_CACHED_PLANS: Final = 512
 """The limit on cached plans per message type, since clients choose the fields. Further plans are not cached."""

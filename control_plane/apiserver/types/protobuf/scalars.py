@@ -13,7 +13,10 @@ from typing import Any
 
 import orjson
 
-from argosy.api_types.messages import FieldEncoding
+from argosy._kube.api_types.messages import FieldEncoding
+from argosy._kube.objects.durations import format_go_duration_ns, parse_go_duration
+from argosy._kube.objects.times import format_datetime
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
 from argosy.control_plane.apiserver.types.protobuf.wire import (
     LENGTH_DELIMITED,
@@ -24,9 +27,6 @@ from argosy.control_plane.apiserver.types.protobuf.wire import (
     length_delimited,
     to_signed,
 )
-from argosy.objects.durations import format_go_duration_ns, parse_go_duration
-from argosy.objects.times import format_datetime
-from argosy.objects.types import JsonObject
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

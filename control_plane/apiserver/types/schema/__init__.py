@@ -4,7 +4,7 @@ They are built at run time from four sources, which must all be updated for a ne
 
 - The lightkube-models package has the fields, the required fields and the descriptions.
 - `added_types` has the same for what is newer than that package.
-- `argosy.api_types` has the exact types and the protobuf field numbers.
+- `argosy._kube.api_types` has the exact types and the protobuf field numbers.
 - `merge_markers` has the list types and merge keys.
 """
 

@@ -1,8 +1,8 @@
 """The table of the API types and fields that are newer than the pinned release of lightkube-models.
 
 The pin stays at the default version, whose descriptions a newer release would change. Each row describes a `Type` or
-a `Type.field`, and `!` after a field makes it required. The fields' types come from `argosy.api_types`, and
-`argosy.versions.table` says which versions have them. A kind gets its metadata and its list without a row.
+a `Type.field`, and `!` after a field makes it required. The fields' types come from `argosy._kube.api_types`, and
+`argosy._kube.versions.table` says which versions have them. A kind gets its metadata and its list without a row.
 """
 
 from __future__ import annotations

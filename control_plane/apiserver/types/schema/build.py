@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from argosy.api_types import empty_values, messages
-from argosy.api_types.messages import ProtoField
+from argosy._kube.api_types import empty_values, messages
+from argosy._kube.api_types.messages import ProtoField
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema.catalog import ref_name
 from argosy.control_plane.apiserver.types.schema.definitions import (
     INT_OR_STRING_DEFINITION,
@@ -24,7 +25,6 @@ from argosy.control_plane.apiserver.types.schema.types import (
     StructField,
     TypeKind,
 )
-from argosy.objects.types import JsonObject
 
 _SPECIAL = {
     QUANTITY_DEFINITION: SCALAR_TYPES[ScalarType.QUANTITY],

@@ -9,16 +9,16 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
-from argosy.base import optional_dependencies
-from argosy.base.well_known import KUBERNETES_VERSION
+from argosy._base import optional_dependencies
+from argosy._base.well_known import KUBERNETES_VERSION
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.versions import current as current_features
 from argosy.control_plane.apiserver.types.schema.definitions import (
     GVK_EXTENSION,
     META_V1_PREFIX,
     DefinitionBuilder,
 )
-from argosy.kinds.kind import Kind
-from argosy.objects.types import JsonObject
-from argosy.versions import current as current_features
 
 CORE_DEFINITIONS = (
     META_V1_PREFIX + "Status",

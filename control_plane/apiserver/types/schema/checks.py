@@ -12,9 +12,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from argosy._kube.objects import quantity
 from argosy.control_plane.apiserver.types.schema import embedded_structs, go_scalars, go_times
 from argosy.control_plane.apiserver.types.schema.types import ZERO_VALUES, ScalarType, SchemaType, TypeKind
-from argosy.objects import quantity
 
 MAX_UNKNOWN_FIELDS = 100
 """Upstream's limit on the number of strict decoding errors."""

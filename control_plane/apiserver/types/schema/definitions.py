@@ -1,7 +1,7 @@
 """Builds the OpenAPI v2 definitions of the built-in kinds, as upstream's `api/openapi-spec/swagger.json` has them.
 
-`models` supplies the fields, which of them are required, and the descriptions. `argosy.api_types` supplies what a
-Python annotation cannot express: the size of an integer, bytes, and the values of a map. `merge_markers` supplies
+`models` supplies the fields, which of them are required, and the descriptions. `argosy._kube.api_types` supplies what
+a Python annotation cannot express: the size of an integer, bytes, and the values of a map. `merge_markers` supplies
 the `x-kubernetes-*` extensions.
 """
 
@@ -11,14 +11,14 @@ from collections.abc import Iterable
 from functools import cache
 from typing import Final
 
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding, ProtoField
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding, ProtoField
+from argosy._kube.kinds import chaos
+from argosy._kube.kinds.chaos import group as chaos_group
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema import merge_markers
 from argosy.control_plane.apiserver.types.schema.models import ModelField
 from argosy.control_plane.apiserver.types.schema.versioned_models import VersionedModels, module_of, table_of
-from argosy.kinds import chaos
-from argosy.kinds.chaos import group as chaos_group
-from argosy.objects.types import JsonObject
 
 META_V1_PREFIX: Final = "io.k8s.apimachinery.pkg.apis.meta.v1."
 QUANTITY_DEFINITION: Final = "io.k8s.apimachinery.pkg.api.resource.Quantity"
@@ -178,7 +178,7 @@ def _prefix(module: str) -> str:
 
 
 def _table_fields(table: str, name: str) -> dict[str, ProtoField]:
-    """Return the protobuf fields, by name, of the type `name` in one of the field tables of `argosy.api_types`.
+    """Return the protobuf fields, by name, of the type `name` in one of the field tables of `argosy._kube.api_types`.
 
     The result is empty for list kinds and other types that have no protobuf message there.
     """
@@ -193,7 +193,7 @@ def _value(module: str, field: ModelField, typed: ProtoField | None) -> JsonObje
     which supplies integer sizes, bytes and the types of map values.
     """
     if field.type in ("int", "dict"):
-        assert typed is not None, f"argosy.api_types lacks the field {field.name} in {module}"
+        assert typed is not None, f"argosy._kube.api_types lacks the field {field.name} in {module}"
         schema = _BY_FORM.get(typed.encoding) or _reference(module, typed.message_type.rpartition(".")[2])
         return {"additionalProperties": schema, "type": "object"} if typed.is_map else schema
     if typed is not None and typed.encoding is FieldEncoding.BYTES:

@@ -8,8 +8,8 @@ from __future__ import annotations
 import binascii
 from functools import lru_cache
 
+from argosy._kube.objects import quantity
 from argosy.control_plane.apiserver.types.schema import go_times
-from argosy.objects import quantity
 
 INT32_RANGE = (-(1 << 31), (1 << 31) - 1)
 INT64_RANGE = (-(1 << 63), (1 << 63) - 1)

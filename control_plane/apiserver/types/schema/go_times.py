@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from typing import Final
 
-from argosy.objects.times import format_datetime
+from argosy._kube.objects.times import format_datetime
 
 _TO_THE_HOUR: Final = (
     ("2006", r"(\d{4})"), ("-", "-"), ("01", r"(\d\d)"), ("-", "-"), ("02", r"(\d\d)"), ("T", "T"),

@@ -2,7 +2,7 @@
 
 Upstream declares this with markers in its Go types (`+listType`, `+listMapKey`, `+mapType`, `+structType`, `+union`,
 `patchStrategy`, `patchMergeKey`), and OpenAPI shows them as `x-kubernetes-*` extensions. A list is atomic unless it
-is named here. Types are named `table.Type`, as in `argosy.api_types`.
+is named here. Types are named `table.Type`, as in `argosy._kube.api_types`.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from argosy import versions
-from argosy.objects.types import JsonObject
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
 
 _LIST_TYPE: Final = "x-kubernetes-list-type"
 _MAP_TYPE: Final = "x-kubernetes-map-type"

@@ -10,17 +10,17 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.api_types.messages import message_for_kind
-from argosy.api_types.quantities import equal_by_value
+from argosy._base.host import Host
+from argosy._kube.api_types.messages import message_for_kind
+from argosy._kube.api_types.quantities import equal_by_value
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects import errors, generate, meta, names
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.merge_patch import is_json_equal
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import FieldPath, JsonObject
 from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.memo import BoundedCache
-from argosy.host import Host
-from argosy.kinds.kind import Kind
-from argosy.objects import errors, generate, meta, names
-from argosy.objects.errors import FieldError
-from argosy.objects.merge_patch import is_json_equal
-from argosy.objects.times import rfc3339
-from argosy.objects.types import FieldPath, JsonObject
 
 MAX_ANNOTATIONS_BYTES: Final = 256 << 10
 FOREGROUND_FINALIZER: Final = "foregroundDeletion"

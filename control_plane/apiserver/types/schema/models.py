@@ -13,7 +13,7 @@ import re
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies
 
 MODELS_PACKAGE: Final = "lightkube.models"
 

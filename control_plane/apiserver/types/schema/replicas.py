@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from argosy.kinds.kind import Kind
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
 
 SPEC_REPLICAS_PATH: Final = ("spec", "replicas")
 STATUS_REPLICAS_PATH: Final = ("status", "replicas")

@@ -11,14 +11,14 @@ from functools import lru_cache
 from threading import Lock
 from typing import Final
 
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.errors import ApiError, CauseType, FieldError
+from argosy._kube.objects.types import FieldPath, JsonObject
 from argosy.control_plane.apiserver.types.schema import checks
 from argosy.control_plane.apiserver.types.schema.build import TypeBuilder
 from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
 from argosy.control_plane.apiserver.types.schema.checks import CheckCompiler
 from argosy.control_plane.apiserver.types.schema.types import SchemaType, TypeKind
-from argosy.objects import errors as status
-from argosy.objects.errors import ApiError, CauseType, FieldError
-from argosy.objects.types import FieldPath, JsonObject
 
 
 @dataclass(slots=True)

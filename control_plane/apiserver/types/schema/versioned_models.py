@@ -8,9 +8,9 @@ from __future__ import annotations
 from functools import cache
 from typing import Final
 
-from argosy import versions
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding, ProtoField
+from argosy._kube import versions
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding, ProtoField
 from argosy.control_plane.apiserver.types.schema import added_types
 from argosy.control_plane.apiserver.types.schema.models import Model, ModelField, ModelReader
 
@@ -74,12 +74,12 @@ class VersionedModels:
 
 
 def module_of(table: str) -> str:
-    """Return the module of lightkube-models that corresponds to a table of `argosy.api_types`."""
+    """Return the module of lightkube-models that corresponds to a table of `argosy._kube.api_types`."""
     return table if "_" in table else f"{table}_v1"
 
 
 def table_of(module: str) -> str:
-    """Return the table of `argosy.api_types` that corresponds to a module of lightkube-models."""
+    """Return the table of `argosy._kube.api_types` that corresponds to a module of lightkube-models."""
     return module if module in messages.TABLE_BY_API_VERSION.values() else module.removesuffix("_v1")
 
 

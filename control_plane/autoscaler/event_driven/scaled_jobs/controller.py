@@ -5,6 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar, Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import CONTROLLER_INDEX, Context, Controller, by_controller, controlled_by
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, JOBS, PODS, SERVICES
+from argosy._servers.lookup.service_lookup import ServiceLookup
+from argosy._wire.http import HttpClient, StreamHttpClient
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Network
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_status as words
 from argosy.control_plane.autoscaler.event_driven.keda_operator import (
@@ -26,16 +36,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.credentials import Cr
 from argosy.control_plane.autoscaler.event_driven.triggers.poller import TriggerPoller, TriggerReadings
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
 from argosy.control_plane.autoscaler.status_writer import write_status
-from argosy.controller import CONTROLLER_INDEX, Context, Controller, by_controller, controlled_by
-from argosy.lookup.resource_names import ENDPOINT_SLICES, JOBS, PODS, SERVICES
-from argosy.lookup.service_lookup import ServiceLookup
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, StreamHttpClient
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Network
 
 KIND: Final = "ScaledJob"
 CHECK_FAILED_REASON: Final = "ScaledJobCheckFailed"

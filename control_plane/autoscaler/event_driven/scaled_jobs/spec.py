@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import DEFAULT_MAX_REPLICAS, DEFAULT_POLLING_S
 from argosy.control_plane.autoscaler.event_driven.keda_status import PAUSED_ANNOTATION, is_annotation_true
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.strategy import (
@@ -20,8 +22,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.parameters import par
 from argosy.control_plane.autoscaler.event_driven.triggers.registry import validate_trigger_list
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOURCE_TRIGGER_TYPES
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 NAME_LABEL: Final = "scaledjob.keda.sh/name"
 GENERATION_ANNOTATION: Final = "scaledjob.keda.sh/generation"

@@ -8,6 +8,17 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, ResourceName
+from argosy._sdk.resource import Resource
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, SERVICES
+from argosy._servers.lookup.service_lookup import ServiceLookup
+from argosy._wire.http import HttpClient, StreamHttpClient
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Network
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import GROUP, VERSION
 from argosy.control_plane.autoscaler.event_driven.keda_status import TRIGGER_ERROR_REASON, build_not_ready_status
@@ -39,17 +50,6 @@ from argosy.control_plane.autoscaler.horizontal.behavior import ScalingHistory
 from argosy.control_plane.autoscaler.horizontal.workload_scaler import WorkloadScaler
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
-from argosy.controller import Context, ResourceName
-from argosy.lookup.resource_names import ENDPOINT_SLICES, SERVICES
-from argosy.lookup.service_lookup import ServiceLookup
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from argosy.wire.http import HttpClient, StreamHttpClient
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Network
 
 SCALED_OBJECTS: Final = ResourceName(GROUP, VERSION, "scaledobjects")
 

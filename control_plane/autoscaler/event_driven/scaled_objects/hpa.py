@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._kube.kinds.autoscaling import horizontal_pod_autoscaler
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.keda_crds import GROUP, VERSION
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import PollResult
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import ResourceTrigger
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import MetricTarget
 from argosy.control_plane.autoscaler.horizontal.adoption import MANAGED_BY_LABEL, SCALER_NAME
-from argosy.kinds.autoscaling import horizontal_pod_autoscaler
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
 
 OWNER_LABEL: Final = "scaledobject.keda.sh/name"
 EXCLUDED_LABELS_ANNOTATION: Final = "scaledobject.keda.sh/hpa-excluded-labels"

@@ -10,13 +10,13 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._kube.objects import conditions, meta, quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import PollResult
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa import OWNER_LABEL
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
-from argosy.host import Clock
-from argosy.objects import conditions, meta, quantity
-from argosy.objects.types import JsonObject
 
 FRESH_S: Final = 1.0
 """A poll that is at most this old is reused, so that all metrics of one sync cost one poll."""

@@ -5,13 +5,13 @@ Upstream: kedacore/keda `controllers/keda/scaledobject_controller.go`, `ensureHP
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import CONTROLLER_INDEX, by_controller, controlled_by
+from argosy._sdk.controllers.informer import Informer
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
-from argosy.controller import CONTROLLER_INDEX, by_controller, controlled_by
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 
 class HpaWriter:

@@ -11,7 +11,13 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, Controller, Loop
+from argosy._servers.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, SERVICES
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.keda_operator import (
@@ -45,12 +51,6 @@ from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodA
 from argosy.control_plane.autoscaler.registration.crd_installer import restore_deleted_crds
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
-from argosy.controller import Context, Controller, Loop
-from argosy.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, SERVICES
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.event_driven.keda")
 

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.formula import Formula, FormulaError
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import (
     AVERAGE_VALUE_TYPE,
@@ -22,7 +23,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     MetricTarget,
     TriggerReadError,
 )
-from argosy.objects.types import JsonObject
 
 MODIFIERS_PATH: Final = "spec.advanced.scalingModifiers"
 

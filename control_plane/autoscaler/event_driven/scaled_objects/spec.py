@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import (
     DEFAULT_COOLDOWN_S,
@@ -35,8 +37,6 @@ from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import 
 from argosy.control_plane.autoscaler.event_driven.triggers.registry import validate_trigger_list
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOURCE_TRIGGER_TYPES
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 PAUSED_REPLICAS_ANNOTATION: Final = "autoscaling.keda.sh/paused-replicas"
 PAUSED_SCALE_IN_ANNOTATION: Final = "autoscaling.keda.sh/paused-scale-in"

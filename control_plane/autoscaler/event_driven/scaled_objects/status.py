@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven import keda_status as words
 from argosy.control_plane.autoscaler.event_driven.keda_status import (
     ConditionUpdate,
@@ -18,8 +20,6 @@ from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa import get_
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import ScalingDecision
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOURCE_TRIGGER_TYPES
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
 
 KIND: Final = "ScaledObject"
 ORIGINAL_REPLICAS_FIELD: Final = "originalReplicaCount"

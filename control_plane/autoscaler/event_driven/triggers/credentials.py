@@ -15,14 +15,14 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.client import Client
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._servers.lookup.resource_names import CONFIG_MAPS, SECRETS
 from argosy.control_plane.autoscaler.event_driven.keda_crds import UNSUPPORTED_AUTH_SOURCES
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import FROM_ENV_SUFFIX, ResolvedParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
-from argosy.lookup.resource_names import CONFIG_MAPS, SECRETS
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 CLUSTER_AUTH_NAMESPACE: Final = "keda"
 """The namespace of the Secrets that ClusterTriggerAuthentications use. It is the one in KEDA's install guide."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from argosy._kube.objects import cron
+from argosy._kube.objects.cron import Schedule
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TriggerParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     IDLE_DEMAND,
@@ -13,8 +15,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     PollContext,
     ReplicaDemand,
 )
-from argosy.objects import cron
-from argosy.objects.cron import Schedule
 
 
 @dataclass(frozen=True)

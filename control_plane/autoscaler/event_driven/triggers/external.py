@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from argosy._base.pb import external_scaler_pb2 as pb
+from argosy._wire import rpc
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import FROM_ENV_SUFFIX, TriggerParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
@@ -22,8 +24,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     TriggerReadError,
     guard_server_call,
 )
-from argosy.pb import external_scaler_pb2 as pb
-from argosy.wire import rpc
 
 GRPC_SERVICE_PATH: Final = "/externalscaler.ExternalScaler"
 

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import SplitResult, unquote, urlsplit
 
+from argosy._wire.http import MAX_BODY_BYTES, HttpError, Request
+from argosy._wire.prometheus import HttpCredentials
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TLS_PARAMETERS, TriggerParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import PollContext, TriggerReadError
-from argosy.wire.http import MAX_BODY_BYTES, HttpError, Request
-from argosy.wire.prometheus import HttpCredentials
 
 DEFAULT_HTTP_TIMEOUT_S: Final = 3.0
 """The default request timeout, the same as KEDA's (KEDA_HTTP_DEFAULT_TIMEOUT)."""

@@ -12,11 +12,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
+from argosy._wire.streaming.http1 import describe_connection_error
 from argosy.control_plane.autoscaler.event_driven.triggers.kafka_lag import PartitionOffsets
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TRIGGER_TIMEOUT_S, TriggerReadError
-from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
-from argosy.streaming.http1 import describe_connection_error
 
 Address = tuple[str, int]
 _LATEST: Final = -1

@@ -11,14 +11,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import durations
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     MAX_METRIC_VALUE,
     InvalidTriggerError,
     MetricTarget,
 )
-from argosy.objects import durations
-from argosy.objects.types import JsonObject
 
 FROM_ENV_SUFFIX: Final = "FromEnv"
 AVERAGE_VALUE_TYPE: Final = "AverageValue"

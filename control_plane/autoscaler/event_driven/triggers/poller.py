@@ -6,6 +6,13 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
+from argosy._base.host import Clock
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
+from argosy._wire.http import HttpClient
+from argosy._wire.rpc import Network
 from argosy.control_plane.autoscaler.event_driven.triggers.credentials import CredentialResolver, WorkloadEnvSource
 from argosy.control_plane.autoscaler.event_driven.triggers.external import ExternalTrigger
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import ResolvedParameters
@@ -18,13 +25,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     PollContext,
     TriggerReadError,
 )
-from argosy.host import Clock
-from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient
-from argosy.wire.rpc import Network
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from argosy._wire.prometheus import PrometheusClient, PrometheusError
 from argosy.control_plane.autoscaler.event_driven.triggers import http_source
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TriggerParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
@@ -13,7 +14,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     PollContext,
     TriggerReadError,
 )
-from argosy.wire.prometheus import PrometheusClient, PrometheusError
 
 
 @dataclass(frozen=True)

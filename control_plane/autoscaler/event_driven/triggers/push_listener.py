@@ -9,12 +9,12 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint
+from argosy._wire.rpc import RpcError
 from argosy.control_plane.autoscaler.event_driven.triggers.external import ExternalTrigger
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import PollContext, TriggerReadError
-from argosy.lookup.service_lookup import NoReadyEndpoint
-from argosy.tasks import background
-from argosy.wire.rpc import RpcError
 
 log = logs.get("autoscaler.event_driven.pushes")
 

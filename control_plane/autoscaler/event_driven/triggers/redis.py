@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, cast
 
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TriggerParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.triggers import (
     cron,
     external,
@@ -26,7 +27,6 @@ from argosy.control_plane.autoscaler.event_driven.triggers.parameters import (
     TriggerParameters,
 )
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import EventSource, InvalidTriggerError
-from argosy.objects.types import JsonObject
 
 Trigger = EventSource | resource.ResourceTrigger
 

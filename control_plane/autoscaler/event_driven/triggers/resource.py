@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import quantity
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import AVERAGE_VALUE_TYPE, TriggerParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     InvalidTriggerError,
 )
-from argosy.objects import quantity
-from argosy.objects.types import JsonObject
 
 RESOURCE_TRIGGER_TYPES: Final = ("cpu", "memory")
 UTILIZATION_TYPE: Final = "Utilization"

@@ -10,12 +10,12 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from argosy.base import optional_dependencies
-from argosy.host import Clock
-from argosy.lookup.service_lookup import ServiceLookup
-from argosy.streaming.http1 import describe_connection_error
-from argosy.wire.http import HttpClient
-from argosy.wire.rpc import Network
+from argosy._base import optional_dependencies
+from argosy._base.host import Clock
+from argosy._servers.lookup.service_lookup import ServiceLookup
+from argosy._wire.http import HttpClient
+from argosy._wire.rpc import Network
+from argosy._wire.streaming.http1 import describe_connection_error
 
 TRIGGER_TIMEOUT_S: Final = 10.0
 """The timeout for connecting to a server and receiving its response, combined."""

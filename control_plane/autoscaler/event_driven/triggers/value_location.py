@@ -13,10 +13,10 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 from xml.etree import ElementTree
 
-from argosy import yaml_io
+from argosy._base import yaml_io
+from argosy._kube.objects import quantity
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import parse_finite_float
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerReadError
-from argosy.objects import quantity
 
 ValueExtractor = Callable[[bytes], float]
 """Extracts the number from a response body. Raises TriggerReadError if it is not there."""

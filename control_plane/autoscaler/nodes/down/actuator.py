@@ -6,7 +6,13 @@ import asyncio
 import functools
 from collections.abc import Iterable, Sequence
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import NODE_INDEX, Controller
+from argosy._servers.lookup.resource_names import NODES, PERSISTENT_VOLUMES, POD_DISRUPTION_BUDGETS, PODS
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import node_data, status
@@ -37,12 +43,6 @@ from argosy.control_plane.autoscaler.nodes.taints import (
 )
 from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
 from argosy.control_plane.autoscaler.nodes.up.scale_up import find_unplaced_pods
-from argosy.controller import NODE_INDEX, Controller
-from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUMES, POD_DISRUPTION_BUDGETS, PODS
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 log = logs.get("autoscaler.nodes.shrinking")
 

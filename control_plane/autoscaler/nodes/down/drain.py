@@ -10,12 +10,12 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.selectors import Selector, SelectorError
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.cluster_state import creation_time_s
-from argosy.objects import meta, selectors
-from argosy.objects.selectors import Selector, SelectorError
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 SAFE_TO_EVICT_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 LONG_TERMINATING_S: Final = 30.0

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.nodes.identity import NodeIndex
 from argosy.control_plane.autoscaler.nodes.provider import InstanceState, ProviderSnapshot
 from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT, set_taint
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.sdk.resource import Resource
 
 log = logs.get("autoscaler.nodes.shrinking")
 

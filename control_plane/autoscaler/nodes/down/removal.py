@@ -10,7 +10,13 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.down import drain
 from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
@@ -18,12 +24,6 @@ from argosy.control_plane.autoscaler.nodes.down.scale_down import UnneededNode
 from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
 from argosy.control_plane.autoscaler.nodes.provider import ProviderError
 from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT, set_taint
-from argosy.events import EventRecorder
-from argosy.host import Host
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 log = logs.get("autoscaler.nodes.removal")
 

@@ -12,6 +12,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import gpus
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState, is_node_ready
@@ -20,9 +23,6 @@ from argosy.control_plane.autoscaler.nodes.down.drain import DrainPlan, PdbTrack
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
 from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 
 SCALE_DOWN_DISABLED_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 MIN_SIZE_REASON: Final = "its group is at its minimum size"

@@ -14,15 +14,15 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Clock, Host
+from argosy._base.pb import externalgrpc_pb2 as pb
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Channel, Code, RpcError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.externalgrpc import cloud_config, messages
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, Instance, NodeGroup, ProviderError
-from argosy.host import Clock, Host
-from argosy.objects.types import JsonObject
-from argosy.pb import externalgrpc_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Channel, Code, RpcError
 
 log = logs.get("autoscaler.nodes.externalgrpc")
 

@@ -6,9 +6,9 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import yaml_io
-from argosy.objects import durations
-from argosy.wire.rpc import Tls
+from argosy._base import yaml_io
+from argosy._kube.objects import durations
+from argosy._wire.rpc import Tls
 
 _TLS_KEYS: Final = ("cacert", "cert", "key")
 _KEYS: Final = ("address", *_TLS_KEYS, "grpc_timeout")

@@ -8,6 +8,9 @@ from __future__ import annotations
 from dataclasses import asdict, replace
 from typing import Any, Final
 
+from argosy._base.pb import externalgrpc_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.protobuf import ProtobufError, decode_envelope, encode_raw, wrap_in_envelope
 from argosy.control_plane.autoscaler.nodes.provider import (
     GroupOptions,
@@ -16,9 +19,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     InstanceState,
     ProviderError,
 )
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.pb import externalgrpc_pb2 as pb
 
 GRPC_SERVICE_PATH: Final = "/clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider/"
 HOUR_S: Final = 3600

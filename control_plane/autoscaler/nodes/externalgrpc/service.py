@@ -13,7 +13,13 @@ from typing import Any, Final
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.pb import externalgrpc_pb2 as pb
+from argosy._base.tasks import background
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.rpc import Call, Code, Methods, Network, RpcError, Tls, Unary
 from argosy.control_plane.autoscaler.nodes.externalgrpc import messages
 from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
 from argosy.control_plane.autoscaler.nodes.identity import provider_key
@@ -28,12 +34,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     ProviderSnapshot,
     read_provider_snapshot,
 )
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.pb import externalgrpc_pb2 as pb
-from argosy.tasks import background
-from argosy.wire.rpc import Call, Code, Methods, Network, RpcError, Tls, Unary
 
 log = logs.get("autoscaler.nodes.externalgrpc")
 

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 
 _AZURE_POOL: Final = ("kubernetes.azure.com/agentpool", "agentpool")
 _IGNORED: Final = frozenset(

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
+from argosy._base.host import Rng
+from argosy._kube.scheduling import resources
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption
-from argosy.host import Rng
-from argosy.scheduling import resources
 
 Expander = Callable[[Sequence[ExpansionOption]], Awaitable[Sequence[ExpansionOption]]]
 """Narrows down the options, always keeping at least one."""

@@ -7,6 +7,10 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Controller
+from argosy._servers.lookup.resource_names import CONFIG_MAPS, DAEMON_SETS
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes import devices, status
 from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
@@ -33,10 +37,6 @@ from argosy.control_plane.autoscaler.nodes.up.priority import PriorityExpander
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption, ScaleUpCandidate
 from argosy.control_plane.autoscaler.nodes.up.templates import TemplateChooser
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.controller import Controller
-from argosy.lookup.resource_names import CONFIG_MAPS, DAEMON_SETS
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MAX_TRANSIENT_FAILURES: Final = 3
 """The number of transient failures in a row that put a group into backoff, so that other groups are tried."""

@@ -11,14 +11,14 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
+from argosy._sdk.controllers.events import EventRecorder
 from argosy.control_plane.autoscaler.nodes import gpus
 from argosy.control_plane.autoscaler.nodes.provider import PricingModel, ProviderError
 from argosy.control_plane.autoscaler.nodes.up.expanders import lowest_cost_options
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption, pod_equivalence_key
-from argosy.events import EventRecorder
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 
 STABILIZATION_POD: Final[JsonObject] = {
     "metadata": {"name": "stabilize", "namespace": "default"},

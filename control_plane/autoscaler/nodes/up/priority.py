@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import yaml_io
-from argosy.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy._base import yaml_io
+from argosy._kube.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.nodes.status import NAMESPACE
 from argosy.control_plane.autoscaler.nodes.up.expanders import lowest_cost_options
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption
-from argosy.events import EventRecorder
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
 
 PRIORITY_CONFIG_MAP: Final = "cluster-autoscaler-priority-expander"
 PRIORITIES_KEY: Final = "priorities"

@@ -11,15 +11,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from argosy._kube.objects import durations, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.down.drain import is_daemon_pod
 from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, build_daemon_pods, node_from_template
 from argosy.control_plane.autoscaler.nodes.up import balancing
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects import durations, meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 
 SCALE_UP_DELAY_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/pod-scale-up-delay"
 MAX_PODS_PER_SCAN: Final = 1000

@@ -10,15 +10,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from argosy.base.well_known import HOSTNAME_LABEL, INSTANCE_TYPE_LABEL
+from argosy._base.well_known import HOSTNAME_LABEL, INSTANCE_TYPE_LABEL
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import devices
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.simulation import node_from_template
 from argosy.control_plane.autoscaler.nodes.taints import strip_transient_taints
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 
 
 class _FirstSight(NamedTuple):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway.definitions import schema
 from argosy.control_plane.ingress.gateway.definitions.schema import (
     AGE_COLUMN,
@@ -22,7 +23,6 @@ from argosy.control_plane.ingress.gateway.definitions.schema import (
     with_default,
 )
 from argosy.control_plane.ingress.gateway.names import GROUP
-from argosy.objects.types import JsonObject
 
 _REFERENCE: Final = schema.local_reference_schema(namespace=schema.NAMESPACE_SCHEMA)
 _SECRET: Final = schema.reference_schema("", "Secret")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway.definitions import schema
 from argosy.control_plane.ingress.gateway.definitions.schema import (
     DOMAIN_SCHEMA,
@@ -18,7 +19,6 @@ from argosy.control_plane.ingress.gateway.definitions.schema import (
     with_cel_rules,
     with_default,
 )
-from argosy.objects.types import JsonObject
 
 MAX_ROUTE_RULES: Final = 16
 _METHODS: Final = ("GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway.names import GROUP, PLURAL_BY_KIND, storage_version
-from argosy.objects.types import JsonObject
 
 GATEWAY_API_RELEASE: Final = "v1.6.1"
 _ANNOTATIONS: Final = {

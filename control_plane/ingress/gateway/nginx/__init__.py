@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.base.ip_families import join_host_port
+from argosy._base.ip_families import join_host_port
 from argosy.control_plane.ingress.gateway.addresses import AddressPool
 from argosy.control_plane.ingress.gateway.listeners import STREAM_PROTOCOLS, Listener
 from argosy.control_plane.ingress.gateway.nginx import servers, streams

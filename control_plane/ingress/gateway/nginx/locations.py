@@ -7,6 +7,7 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway.backends import Backend
 from argosy.control_plane.ingress.gateway.filters import (
     RequestMirror,
@@ -22,7 +23,6 @@ from argosy.control_plane.ingress.gateway.routes import RouteRule, WeightedTarge
 from argosy.control_plane.ingress.nginx_config import KEEPALIVE_CONNECTIONS
 from argosy.control_plane.ingress.nginx_location import PROXY_HEADERS
 from argosy.control_plane.ingress.nginx_text import escape_dollars, quote
-from argosy.objects.types import JsonObject
 
 NO_TIMEOUT_MS: Final = 20 * 24 * 3600 * 1000
 """Stands in for "no timeout". It is close to the largest timeout that nginx supports."""

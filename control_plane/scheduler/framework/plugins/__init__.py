@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy._kube.objects.selectors import NOTHING, Selector
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.base import FilterPlugin, ScorePlugin
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources, RejectPodsWithClaims
@@ -33,8 +35,6 @@ from argosy.control_plane.scheduler.framework.plugins.volume_binding import (
 )
 from argosy.control_plane.scheduler.framework.pod_info import DEFAULT_SCHEDULER
 from argosy.control_plane.scheduler.framework.volume_claims import PvcTracker
-from argosy.objects.selectors import NOTHING, Selector
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -12,12 +12,12 @@ from typing import Final
 
 import numpy as np
 
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.resources import CPU, MEMORY, PODS
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import CPU, MEMORY, PODS
 
 LEAST_ALLOCATED: Final = "LeastAllocated"
 MOST_ALLOCATED: Final = "MostAllocated"

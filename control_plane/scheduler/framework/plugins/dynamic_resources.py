@@ -15,6 +15,12 @@ from typing import Final
 
 import numpy as np
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.durations import parse_go_duration
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import allocation, allocator, claims, requests
+from argosy._kube.scheduling.devices.pools import POOL_INVALID
+from argosy._kube.scheduling.devices.requests import AllocationError
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.device_claims import PodDevices, collect_pod_devices
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
@@ -22,12 +28,6 @@ from argosy.control_plane.scheduler.framework.plugins.base import FailureReason,
 from argosy.control_plane.scheduler.framework.plugins.node_affinity import selector_mask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.objects import meta
-from argosy.objects.durations import parse_go_duration
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import allocation, allocator, claims, requests
-from argosy.scheduling.devices.pools import POOL_INVALID
-from argosy.scheduling.devices.requests import AllocationError
 
 FILTER_TIMEOUT_S: Final = 10.0
 BINDING_TIMEOUT_S: Final = 600.0

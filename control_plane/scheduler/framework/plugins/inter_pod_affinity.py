@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.pod_affinity import AffinityTerm
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import (
     MAX_SCORE,
@@ -14,8 +16,6 @@ from argosy.control_plane.scheduler.framework.plugins.base import (
 )
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import ExistingPodTerm, Snapshot
-from argosy.objects.types import JsonObject
-from argosy.scheduling.pod_affinity import AffinityTerm
 
 REASON_EXISTING_ANTI_AFFINITY = FailureReason(
     "node(s) didn't satisfy existing pods anti-affinity rules", preemption_may_help=True

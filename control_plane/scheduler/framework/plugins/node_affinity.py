@@ -6,14 +6,14 @@ from typing import Final
 
 import numpy as np
 
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import fit
+from argosy._kube.scheduling.node_affinity import preferred_terms, required_selector, selected_node_names
+from argosy._kube.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows, normalize_scores
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.objects.types import JsonObject
-from argosy.scheduling import fit
-from argosy.scheduling.node_affinity import preferred_terms, required_selector, selected_node_names
-from argosy.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 
 
 def node_names_mask(names: list[str], snapshot: Snapshot) -> RowMask:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.scheduling.declared_features import needs_restart_all
 from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.scheduling.declared_features import needs_restart_all
 
 
 class NodeDeclaredFeatures:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import numpy as np
 
+from argosy._kube.scheduling.fit import REASON_NODE_NAME
 from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.scheduling.fit import REASON_NODE_NAME
 
 
 class NodeName:

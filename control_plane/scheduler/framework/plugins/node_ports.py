@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from argosy._kube.scheduling import fit
+from argosy._kube.scheduling.ports import ANY_ADDRESS
 from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.scheduling import fit
-from argosy.scheduling.ports import ANY_ADDRESS
 
 
 class NodePorts:

@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes
 from argosy.control_plane.scheduler.framework.plugins.allocation import is_resource_scored, weighted_resources
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.objects.types import JsonObject
 
 
 class NodeResourcesBalancedAllocation:

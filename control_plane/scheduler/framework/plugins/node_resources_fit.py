@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from argosy._kube.kinds.resource_lists import is_extended_resource
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import fit
+from argosy._kube.scheduling.resources import PODS, ResourceAmounts
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.allocation import ScoringStrategy
 from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.kinds.resource_lists import is_extended_resource
-from argosy.objects.types import JsonObject
-from argosy.scheduling import fit
-from argosy.scheduling.resources import PODS, ResourceAmounts
 
 
 class NodeResourcesFit:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from argosy._kube.scheduling.fit import REASON_UNSCHEDULABLE
+from argosy._kube.scheduling.taints import tolerates_unschedulable
 from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.scheduling.fit import REASON_UNSCHEDULABLE
-from argosy.scheduling.taints import tolerates_unschedulable
 
 
 class NodeUnschedulable:

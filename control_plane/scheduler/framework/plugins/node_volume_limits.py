@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from argosy._kube.scheduling.volume_binding import REASON_DRIVER_MISSING, REASON_TOO_MANY_VOLUMES
 from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_limits import VolumeLimits
-from argosy.scheduling.volume_binding import REASON_DRIVER_MISSING, REASON_TOO_MANY_VOLUMES
 
 
 class NodeVolumeLimits:

@@ -12,7 +12,10 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
-from argosy.base.well_known import HOSTNAME_LABEL
+from argosy._base.well_known import HOSTNAME_LABEL
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.topology_spread import DO_NOT_SCHEDULE, SpreadConstraint, default_constraints
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import (
     MAX_SCORE,
@@ -25,9 +28,6 @@ from argosy.control_plane.scheduler.framework.plugins.node_affinity import node_
 from argosy.control_plane.scheduler.framework.plugins.taint_toleration import tolerated_nodes_mask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
-from argosy.scheduling.topology_spread import DO_NOT_SCHEDULE, SpreadConstraint, default_constraints
 
 REASON_SPREAD_MISMATCH = "node(s) didn't match pod topology spread constraints"
 REASON_MISSING_LABEL = REASON_SPREAD_MISMATCH + " (missing required label)"

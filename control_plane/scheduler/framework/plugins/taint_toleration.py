@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import fit, taints
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import (
     MAX_SCORE,
@@ -13,8 +15,6 @@ from argosy.control_plane.scheduler.framework.plugins.base import (
 )
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot, Taint
-from argosy.objects.types import JsonObject
-from argosy.scheduling import fit, taints
 
 
 def _taint(taint: Taint) -> JsonObject:

@@ -6,7 +6,9 @@ from collections import Counter
 
 import numpy as np
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects import meta, storage
+from argosy._kube.scheduling.volume_binding import REASON_NOT_ENOUGH_STORAGE, NodeTopology
 from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.plugins.node_affinity import selector_mask
@@ -14,8 +16,6 @@ from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_claims import PodPvcs, PvcTracker
 from argosy.control_plane.scheduler.framework.volume_writes import VolumeBindingPlan
-from argosy.objects import meta, storage
-from argosy.scheduling.volume_binding import REASON_NOT_ENOUGH_STORAGE, NodeTopology
 
 REASON_NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity"
 REASON_BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind"

@@ -1,6 +1,6 @@
 """Holds pods at each stage of their start and stop, so that every field of those statuses is compared too."""
 
-from argosy.objects import conditions, meta
+from argosy._kube.objects import conditions, meta
 from tests.peers.scenarios.objects import container, pod
 from tests.peers.scenarios.session import Condition, Session, correct, has_event, is_gone
 

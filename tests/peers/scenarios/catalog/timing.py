@@ -1,6 +1,6 @@
 """Scenarios whose outcome depends on what waits for what. None depends on the length of a period."""
 
-from argosy.objects import meta
+from argosy._kube.objects import meta
 from tests.peers.scenarios.catalog.pod_stages import is_in
 from tests.peers.scenarios.objects import build, config_map, crd, mounting, owned_by, pod, service, serving
 from tests.peers.scenarios.session import Session, correct, has_event, is_gone

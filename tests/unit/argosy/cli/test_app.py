@@ -14,7 +14,7 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from argosy.base.well_known import SAFE_PATH_ENV
+from argosy._base.well_known import SAFE_PATH_ENV
 from argosy.cli import app
 from argosy.cli.app import COMMANDS, build_app, commands_to_load
 from argosy.deploy.spec import cluster

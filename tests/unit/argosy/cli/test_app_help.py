@@ -18,7 +18,7 @@ from tests.root import ROOT
 
 
 def test_cli_reference_is_up_to_date() -> None:
-    spec = importlib.util.spec_from_file_location("commands", ROOT / "deploy" / "tools" / "commands.py")
+    spec = importlib.util.spec_from_file_location("commands", ROOT / "tests/tools/commands.py")
     assert spec is not None and spec.loader is not None
     commands = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(commands)

@@ -10,7 +10,7 @@ from typer.testing import CliRunner
 
 from argosy.cli.app import build_app
 from tests.released import snapshot
-from tests.unit.argosy.simulation.inputs.samples import deployment, write
+from tests.unit.argosy._faults.simulation.inputs.samples import deployment, write
 
 RUN = ("simulate", "-f", "app.yaml", "--load", "load.csv", "--model", "model.yaml", "--hours", "1m", "--nodes", "1")
 

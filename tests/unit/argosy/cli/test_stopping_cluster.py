@@ -6,7 +6,7 @@ from unittest import mock
 import pytest
 from typer.testing import CliRunner
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.cli.app import build_app
 from argosy.cli.diagnosis import status
 from argosy.deploy.lifecycle import control_socket

@@ -13,14 +13,14 @@ from typing import Any
 import pytest
 import typer
 
-from argosy.base.well_known import LAST_APPLIED_ANNOTATION
+from argosy._base.host import SeededRng, real_host
+from argosy._base.well_known import LAST_APPLIED_ANNOTATION
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._wire.memory import MemoryNetwork
 from argosy.cli.app import build_app
-from argosy.client import Client
-from argosy.host import SeededRng, real_host
-from argosy.objects.types import JsonObject
 from argosy.testing import Cluster, CommandFailed, base_cluster, clusters
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
+from tests.support.memory_api import MemoryApi
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from argosy.base.descriptors import wait_readable
+from argosy._base.descriptors import wait_readable
 from argosy.testing import CommandFailed, Spawned
 
 

@@ -16,7 +16,7 @@ from argosy.testing import Cluster, CommandFailed
 from argosy.deploy.spec.layout import Layout
 
 # By its name, as pytester forgets modules that packages still have.
-api = importlib.import_module("argosy.deploy.chaos.api")
+api = importlib.import_module("argosy._faults.api")
 HERE = Path(__file__).parent
 TOLD = HERE / "told"
 

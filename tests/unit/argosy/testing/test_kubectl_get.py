@@ -5,14 +5,14 @@ from collections.abc import Callable
 
 import pytest
 
-from argosy.client import Client
-from argosy.host import SeededRng
-from argosy.objects.types import JsonObject
-from argosy.simulation.core import virtual
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._wire.memory import MemoryNetwork
 from argosy.testing.failures import CommandFailed
 from argosy.testing.kubectl_get import GetResult, ObjectNotFound, parse_get_args, run_query, wait_for_change
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
+from tests.support.memory_api import MemoryApi
 
 CHANGE_DELAY_S = 5
 MAX_WAIT_S = 60

@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 
-from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultObjects
+from argosy.deploy.faults.fault_objects import ApiUnavailable, FaultObjects
 from argosy.testing import Cluster
 from argosy.testing.lapses import check_lapses
 
@@ -16,7 +16,7 @@ CLUSTERS = [Cluster("absent", Path("kubeconfig"), "kubectl")]
 @pytest.fixture
 def read_events(monkeypatch):
     call = mock.Mock()
-    monkeypatch.setattr("argosy.base.well_known.api_sockets", lambda _: ["socket"])
+    monkeypatch.setattr("argosy._base.well_known.api_sockets", lambda _: ["socket"])
     monkeypatch.setattr(FaultObjects, "of_cluster", lambda _: SimpleNamespace(call=call))
     return call
 

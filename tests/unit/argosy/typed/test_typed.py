@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from argosy import typed
-from argosy.deploy.tools import typed_kinds
 from tests.root import ROOT
-from tests.scene import scene
+from tests.support.scene import scene
+from tests.tools import typed_kinds
 from tests.unit.control_plane.apiserver.conftest import with_api as with_api
 
 PAGE = (ROOT / "docs/sdk/types.md").read_text(encoding="utf-8")

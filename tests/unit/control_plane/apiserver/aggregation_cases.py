@@ -7,16 +7,16 @@ import base64
 import contextlib
 import json
 
-from argosy.control_plane.aggregated.access import Access
-from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
-from argosy.control_plane.aggregated.identity import Trust
-from argosy.control_plane.aggregated.server import AggregatedServer
-from argosy.host import RealClock, real_host
-from argosy.kinds.columns import text_column
-from argosy.kinds.kind import NAME_COLUMN
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.wire import pki
+from argosy._base.host import RealClock, real_host
+from argosy._kube.kinds.columns import text_column
+from argosy._kube.kinds.kind import NAME_COLUMN
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.aggregated.access import Access
+from argosy._sdk.aggregated.calls import ApiResource, GroupVersion
+from argosy._sdk.aggregated.identity import Trust
+from argosy._sdk.aggregated.server import AggregatedServer
+from argosy._wire import pki
 from tests.unit.control_plane.apiserver.https_server import LoopbackHttp
 
 GROUP, VERSION = "flavours.example.org", "v1alpha1"

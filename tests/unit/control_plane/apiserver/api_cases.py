@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
-from argosy.host import RealClock
-from argosy.objects import storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
+from argosy._base.host import RealClock
+from argosy._kube.objects import storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 
 RBAC = "rbac.authorization.k8s.io"
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"

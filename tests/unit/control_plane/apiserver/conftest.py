@@ -15,15 +15,15 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from argosy.client import Client
+from argosy._base.host import Host, RealClock, RealDisk, SeededRng
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._wire import pki
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Tls
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import Host, RealClock, RealDisk, SeededRng
-from argosy.objects.types import JsonObject
-from argosy.wire import pki
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Tls
 from tests.unit.prepared_store import PreparedStores
 
 ETCD_ADDRESS = "10.77.1.1:2379"
@@ -165,8 +165,8 @@ def with_rest(with_api, tmp_path):
     """
 
     def run(body, begins=False, **options):
-        from argosy.host import real_host
-        from argosy.wire import pki
+        from argosy._base.host import real_host
+        from argosy._wire import pki
 
         authority = pki.CertificateAuthority.create("rest-ca", real_host())
         serving = authority.issue("kube-apiserver", hosts=["127.0.0.1"], server=True)

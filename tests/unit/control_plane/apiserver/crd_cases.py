@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 
-from tests.waiting import wait_until
+from tests.support.waiting import wait_until
 
 GROUP = "stable.example.com"
 

@@ -4,9 +4,9 @@ import asyncio
 import contextlib
 from dataclasses import replace
 
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.rpc import Tls
 from argosy.control_plane.apiserver.server import ApiServer
-from argosy.objects.errors import ApiError
-from argosy.wire.rpc import Tls
 
 OPERATOR = "operator"
 SECOND_IP = "10.77.2.2"

@@ -10,9 +10,9 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from argosy.host import real_host
-from argosy.wire import pki
-from argosy.wire.http_pool import PooledHttpClient
+from argosy._base.host import real_host
+from argosy._wire import pki
+from argosy._wire.http_pool import PooledHttpClient
 
 WEBHOOK_HOST = "hook.default.svc"
 

@@ -12,10 +12,10 @@ import sys
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from argosy.host import RealRng, Rng
-from argosy.pb import kms_pb2 as pb
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.rpc import Call, Code, Methods, RpcError
+from argosy._base.host import RealRng, Rng
+from argosy._base.pb import kms_pb2 as pb
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.rpc import Call, Code, Methods, RpcError
 
 SERVICE = "/v2.KeyManagementService/"
 

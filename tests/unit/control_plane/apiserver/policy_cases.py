@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from tests.waiting import wait_until
+from argosy._kube.objects.errors import ApiError
+from tests.support.waiting import wait_until
 
 GROUP = "admissionregistration.k8s.io"
 RULE = {"operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}

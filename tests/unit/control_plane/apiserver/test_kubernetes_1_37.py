@@ -6,7 +6,7 @@ import zlib
 
 import pytest
 
-from argosy.objects import meta
+from argosy._kube.objects import meta
 
 PODS = "/api/v1/namespaces/default/pods"
 STORAGE = "/apis/storage.k8s.io/v1"

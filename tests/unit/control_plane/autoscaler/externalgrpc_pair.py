@@ -2,13 +2,13 @@
 
 from collections.abc import Callable
 
+from argosy._wire.rpc import Call, Methods, Unary
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.externalgrpc import service
 from argosy.control_plane.autoscaler.nodes.externalgrpc.client import ExternalGrpcProvider
 from argosy.control_plane.autoscaler.nodes.externalgrpc.messages import GRPC_SERVICE_PATH
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
-from argosy.wire.rpc import Call, Methods, Unary
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld
 
 MethodHandler = Callable[[bytes], bytes]

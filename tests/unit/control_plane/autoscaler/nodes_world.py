@@ -7,6 +7,11 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
+from argosy._sdk.controllers.controller import Context, run_controllers
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
@@ -15,11 +20,6 @@ from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, NodeGro
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, node_from_template
 from argosy.control_plane.autoscaler.nodes.up.scale_up import is_unschedulable
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.controller import Context, run_controllers
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
 from tests.unit.control_plane.controllers.world import World
 from tests.unit.control_plane.controllers.world import run as run_world
 

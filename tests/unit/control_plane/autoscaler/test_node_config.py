@@ -2,9 +2,9 @@
 
 import pytest
 
+from argosy._servers.daemon import flags
 from argosy.cli.cluster_config import process_flags
 from argosy.control_plane.autoscaler.config import Config
-from argosy.daemon import flags
 
 
 def test_flags_are_parsed_in_go_syntax() -> None:

@@ -3,13 +3,13 @@
 import asyncio
 from typing import Any
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339, rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, run_controllers
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.vertical.pod_patch import compute_new_resources
 from argosy.control_plane.autoscaler.vertical.recommender import Recommender
-from argosy.controller import Context, run_controllers
-from argosy.objects import meta
-from argosy.objects.times import rfc3339, rfc3339_micro
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.world import World, deployment
 
 

@@ -8,22 +8,22 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-from argosy.client import Client
+from argosy._base.host import Host, SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.results import EventType
+from argosy._wire import pki
+from argosy._wire.memory import MemoryNetwork
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.daemonset.pods import target_node
 from argosy.control_plane.controllers.manager import ControllerManager
-from argosy.host import Host, SeededRng
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.results import EventType
-from argosy.simulation.core import virtual
-from argosy.wire import pki
-from argosy.wire.memory import MemoryNetwork
 from tests.unit.prepared_store import PreparedStores
 
 ADMIN = User("admin", ("system:masters",))

@@ -2,13 +2,13 @@
 
 from pathlib import Path
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.discovery import discover
 from argosy.control_plane.controllers.all import ALL_CONTROLLERS
 from argosy.control_plane.controllers.garbage_collection.controller import is_collectable
 from argosy.control_plane.controllers.manager import select_controllers
-from argosy.discovery import discover
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import deployment, template
 

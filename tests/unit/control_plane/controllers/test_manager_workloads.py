@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 NAMES = (

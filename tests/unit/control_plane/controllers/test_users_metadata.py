@@ -5,8 +5,8 @@ OpenTofu and other tools that own an object ignore only Kubernetes' keys, and re
 
 from __future__ import annotations
 
-from argosy.objects import meta
-from tests.scene import scene
+from argosy._kube.objects import meta
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.test_manager_workloads import make_stateful_set, make_workload, template
 

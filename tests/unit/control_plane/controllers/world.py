@@ -5,18 +5,18 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
-from argosy.client import Client
+from argosy._base.host import Host, SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.results import EventType
+from argosy._wire.memory import MemoryNetwork
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.daemonset.pods import target_node
 from argosy.control_plane.controllers.manager import ControllerManager
-from argosy.host import Host, SeededRng
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.results import EventType
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
+from tests.support.memory_api import MemoryApi
 
 
 class World:

@@ -11,14 +11,14 @@ import pytest
 from dnslib import EDNS0, DNSRecord
 from prometheus_client.parser import text_string_to_metric_families
 
+from argosy._base.host import real_host
+from argosy._kube.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
+from argosy._kube.objects.times import rfc3339
+from argosy._servers.daemon.api_calls import ApiCallMetrics
 from argosy.control_plane.dns import upstream
 from argosy.control_plane.dns.metrics_endpoint import build_metrics_servers
 from argosy.control_plane.dns.server import DnsServer
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.host import real_host
-from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
-from argosy.objects.times import rfc3339
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.dns.test_server import (
     UpstreamResolver,
     query,

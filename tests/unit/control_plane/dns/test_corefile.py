@@ -14,15 +14,15 @@ from typing import Any
 import pytest
 from dnslib import EDNS0, QTYPE, RCODE, RR, DNSRecord
 
+from argosy._base.host import real_host
+from argosy._kube.objects import errors
+from argosy._wire.pki import CertificateAuthority
 from argosy.control_plane.dns import upstream
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.control_plane.dns.corefile.syntax import MAIN, CorefileError
 from argosy.control_plane.dns.plugins.chains import PluginChains
 from argosy.control_plane.dns.server import DnsServer
-from argosy.host import real_host
-from argosy.objects import errors
-from argosy.wire.pki import CertificateAuthority
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.dns.test_server import (
     NAMESPACE,
     query,

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 
+from argosy._diagnosis.why import Snapshot
+from argosy._diagnosis.why.rules.networking.dns import diagnose_builtin_service
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.dns.heartbeat import Heartbeat
-from argosy.why import Snapshot
-from argosy.why.rules.networking.dns import diagnose_builtin_service
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.dns.test_corefile import (
     DEFAULT_COREFILE,
     WEB,

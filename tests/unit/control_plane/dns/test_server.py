@@ -10,10 +10,10 @@ from typing import Any
 
 from dnslib import EDNS0, QTYPE, RCODE, DNSRecord
 
+from argosy._base.host import real_host
 from argosy.control_plane.dns.config import Config
 from argosy.control_plane.dns.server import DnsServer
-from argosy.host import real_host
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 NAMESPACE = {"metadata": {"name": "default"}}
 

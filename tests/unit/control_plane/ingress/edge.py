@@ -23,15 +23,15 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import NameOID
 
+from argosy._base.host import real_host
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress import fake_certificate, nginx_config, routes, secret_files
 from argosy.control_plane.ingress.nginx_process import NginxProcess
 from argosy.control_plane.ingress.rejections import RejectionTracker
 from argosy.control_plane.ingress.secret_files import SecretFile
 from argosy.deploy.linux.polling import wait_until
-from argosy.host import real_host
-from argosy.objects.types import JsonObject
-from tests.ports import free_ports
-from tests.programs import require_program
+from tests.support.ports import free_ports
+from tests.support.programs import require_program
 
 SERVICES = ("web", "other", "rest")
 READY_TIMEOUT_S = 10.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 
 
 def backend(name: str = "web", **port: Any) -> JsonObject:

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.backends import BackendError, resolve_service_port
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.ingress.test_routes import endpoints
 
 

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 
-from argosy.client import Client
+from argosy._kube.kinds.networking.ingress import DEFAULT_CLASS_ANNOTATION
+from argosy._kube.kinds.networking.ingress_ownership import CONTROLLER_NAME, FIELD_MANAGER
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.controller import IngressController
 from argosy.control_plane.ingress.nginx_process import ConfigRejectedError, NginxProcess
 from argosy.control_plane.ingress.secret_files import SecretFile
-from argosy.kinds.networking.ingress import DEFAULT_CLASS_ANNOTATION
-from argosy.kinds.networking.ingress_ownership import CONTROLLER_NAME, FIELD_MANAGER
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import ADMIN_API, Cluster
 from tests.unit.control_plane.controllers.cluster import run as run_cluster
 from tests.unit.control_plane.ingress.objects import ingress, path

@@ -11,7 +11,7 @@ import pytest
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.control_plane.ingress.gateway.nginx import streams
 from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess
-from tests.programs import require_program
+from tests.support.programs import require_program
 from tests.unit.control_plane.ingress.edge import IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path
 

@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress import routes
 from argosy.control_plane.ingress.nginx_process import ConfigRejectedError, NginxError, NginxProcess
 from argosy.control_plane.ingress.rejections import RejectionTracker, find_rejected_objects
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 

@@ -11,6 +11,8 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from argosy._kube.kinds.networking.ingress import INGRESS
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress import nginx_config, routes
 from argosy.control_plane.ingress.annotations.reader import (
     ANNOTATION_PREFIX,
@@ -21,9 +23,7 @@ from argosy.control_plane.ingress.annotations.reader import (
 from argosy.control_plane.ingress.backends import BackendError
 from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess
 from argosy.control_plane.ingress.secret_files import CERTIFICATE_FILE, SecretFile
-from argosy.kinds.networking.ingress import INGRESS
-from argosy.objects.types import JsonObject
-from tests.programs import require_program
+from tests.support.programs import require_program
 from tests.unit.characters import ANY_CHARACTER
 from tests.unit.control_plane.ingress.edge import certificate
 from tests.unit.control_plane.ingress.objects import backend, ingress, path

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 import uvloop
 
+from argosy._base.host import real_host
+from argosy._wire import pki
+from argosy._wire.server_tls import ServerContext
 from argosy.control_plane.metrics import node_tls
-from argosy.host import real_host
-from argosy.wire import pki
-from argosy.wire.server_tls import ServerContext
 
 
 @pytest.mark.parametrize(

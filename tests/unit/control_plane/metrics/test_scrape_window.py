@@ -3,6 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._wire.metrics.exposition import render_body
 from argosy.control_plane.metrics.scrape_window import (
     MetricsPoint,
     NodeScrape,
@@ -11,7 +12,6 @@ from argosy.control_plane.metrics.scrape_window import (
     usage_between,
 )
 from argosy.control_plane.metrics.scraper import parse_samples
-from argosy.daemon.exposition import render_body
 from argosy.node_agent.kubelet_api.summary import resource_metrics
 from argosy.node_agent.kubelet_api.usage import ContainerUsage, PodUsage, UsageSnapshot
 from argosy.node_agent.machine.cgroup_usage import CgroupUsage

@@ -2,11 +2,11 @@
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire.http import MemoryHttpClient
 from argosy.control_plane.metrics import scraper
 from argosy.control_plane.metrics.scrape_window import UsageWindow
-from argosy.host import real_host
-from argosy.wire.http import MemoryHttpClient
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 NODE = {
     "metadata": {"name": "n"},

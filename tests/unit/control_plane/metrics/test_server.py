@@ -2,10 +2,10 @@
 
 import json
 
+from argosy._wire.http import MemoryHttpClient, Request, Response
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.server import MetricsServer
-from argosy.wire.http import MemoryHttpClient, Request, Response
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
 RULES = """

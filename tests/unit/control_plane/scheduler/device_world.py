@@ -2,13 +2,13 @@
 
 from typing import Any
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import claims
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import claims
-from tests.unit.argosy.scheduling.devices.builders import GROUP, device_class
+from tests.unit.argosy._kube.scheduling.devices.builders import GROUP, device_class
 from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.scheduler.world import node
 

@@ -3,10 +3,10 @@
 import math
 from collections import Counter
 
-from argosy.base.well_known import HOSTNAME_LABEL
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
-from argosy.scheduling import node_affinity, pod_affinity, ports, resources, taints, topology_spread
+from argosy._base.well_known import HOSTNAME_LABEL
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import node_affinity, pod_affinity, ports, resources, taints, topology_spread
 
 HARD = ("NoSchedule", "NoExecute")
 

@@ -2,13 +2,13 @@
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.devices import allocator, claims
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.devices import allocator, claims
-from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.builders import (
+from tests.support.scene import scene
+from tests.unit.argosy._kube.scheduling.devices.builders import (
     DRIVER,
     attribute_selector,
     claim,

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire import pki
+from argosy._wire.http import StreamHttpClient
 from argosy.control_plane.scheduler.configuration import file
 from argosy.control_plane.scheduler.extender import Extender, ExtenderError
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.host import real_host
-from argosy.wire import pki
-from argosy.wire.http import StreamHttpClient
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.scheduler.world import CONFIG_HEADER, pod
 
 CLIENT_TLS_FILES = {"certFile": "client.crt", "keyFile": "client.key"}

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import Request, Response
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from argosy.objects.types import JsonObject
-from argosy.wire.http import Request, Response
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.framework.test_volume_claims import scheduling_message
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 

@@ -2,9 +2,9 @@
 
 import asyncio
 
+from argosy._base.host import Host
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 

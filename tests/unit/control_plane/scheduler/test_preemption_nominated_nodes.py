@@ -3,16 +3,16 @@
 import asyncio
 from typing import Any
 
+from argosy._base.host import Host, SeededRng
+from argosy._kube.objects import conditions, errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler import preemption
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host, SeededRng
-from argosy.objects import conditions, errors, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 NEAR_DB = {

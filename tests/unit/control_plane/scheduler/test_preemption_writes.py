@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import Host
+from argosy._kube.objects import conditions, errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from argosy.objects import conditions, errors
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, FakeResource, node, pod, run
 
 

@@ -2,7 +2,7 @@
 
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.queue import ClusterEvent, SchedulingQueue
-from tests.clock import ManualClock
+from tests.support.clock import ManualClock
 from tests.unit.control_plane.scheduler.world import pod
 
 

@@ -5,9 +5,9 @@ import logging
 
 import pytest
 
+from argosy._base.host import Host
 from argosy.control_plane.scheduler.scheduler import MAX_LOGGED_NODES, Scheduler
-from argosy.host import Host
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 

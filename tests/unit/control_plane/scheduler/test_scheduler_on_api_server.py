@@ -3,14 +3,14 @@
 import asyncio
 from pathlib import Path
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.conftest import RunningApiServer, run_api_server
 from tests.unit.control_plane.scheduler.world import node, pod
-from tests.waiting import wait_until
 
 TIMEOUT_S = 20.0
 

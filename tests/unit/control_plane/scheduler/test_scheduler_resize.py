@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
+from argosy._base.host import Host
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 

@@ -6,18 +6,18 @@ import textwrap
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Any
 
+from argosy._base.host import Host
+from argosy._faults.simulation.core import virtual
+from argosy._kube.kinds import KINDS
+from argosy._kube.objects import conditions, errors, field_selectors, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
+from argosy._sdk.resource import PatchType
+from argosy._sdk.results import Event, EventType, ObjectList
+from argosy._sdk.traffic import WriteTracker
+from argosy._wire.http import MemoryHttpClient
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from argosy.kinds import KINDS
-from argosy.objects import conditions, errors, field_selectors, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
-from argosy.sdk.resource import PatchType
-from argosy.sdk.results import Event, EventType, ObjectList
-from argosy.sdk.traffic import WriteTracker
-from argosy.simulation.core import virtual
-from argosy.wire.http import MemoryHttpClient
 
 CONFIG_HEADER = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 

@@ -12,7 +12,7 @@ import pytest
 
 from argosy.deploy.action import steps
 from argosy.deploy.config import node_image
-from tests.action_runner import ACTION, Job
+from tests.support.action_runner import ACTION, Job
 
 NOTING = """#!{python} -IS
 import json, os, sys

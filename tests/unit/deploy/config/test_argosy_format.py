@@ -7,9 +7,9 @@ from dataclasses import fields
 
 import pytest
 
+from argosy._base.config_file.documents import ConfigFileError, parse_documents
+from argosy._base.config_file.schema import ListType, MapType, RecordType
 from argosy.cli.cluster_config.up_options import UpOptions
-from argosy.config_file.documents import ConfigFileError, parse_documents
-from argosy.config_file.schema import ListType, MapType, RecordType
 from argosy.deploy.config import argosy_format, file, reference, registries
 from argosy.deploy.config.file_settings import FileSettings
 from tests.root import ROOT

@@ -9,7 +9,7 @@ from textwrap import dedent
 
 import pytest
 
-from argosy.config_file.documents import ConfigFileError, parse_documents
+from argosy._base.config_file.documents import ConfigFileError, parse_documents
 from argosy.deploy.config import file, node_image
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.spec.cluster import Mount
@@ -276,7 +276,7 @@ def test_default_cni_and_kube_proxy_can_be_disabled() -> None:
 
 def test_ipvs_needs_a_kernel_that_has_it(monkeypatch: pytest.MonkeyPatch) -> None:
     text = "networking: {kubeProxyMode: ipvs}"
-    monkeypatch.setattr("argosy.pod_network.third_party_cni.detect_missing_features", lambda: ["IPVS"])
+    monkeypatch.setattr("argosy._servers.pod_network.third_party_cni.detect_missing_features", lambda: ["IPVS"])
     with pytest.raises(
         ConfigFileError, match=r"line 3, networking.kubeProxyMode: this kernel lacks IPVS \(CONFIG_IP_VS"
     ):

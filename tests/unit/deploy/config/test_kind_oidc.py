@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.config_file.documents import parse_documents
-from argosy.config_file.schema import ValidationReport
+from argosy._base.config_file.documents import parse_documents
+from argosy._base.config_file.schema import ValidationReport
 from argosy.deploy.config.kubeadm import KubeadmPatchReader
 from argosy.deploy.config.kubeadm_patches import CLUSTER, Patch
 from argosy.deploy.spec.cluster import Mount

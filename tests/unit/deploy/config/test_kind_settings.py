@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.config_file.documents import ConfigFileError
-from argosy.daemon.flags import parse_partial
+from argosy._base.config_file.documents import ConfigFileError
+from argosy._servers.daemon.flags import parse_partial
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.lifecycle.host_access.published_ports import resolve_port_mappings
 from argosy.node_agent.config import Config

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from argosy.config_file.documents import ConfigFileError
+from argosy._base.config_file.documents import ConfigFileError
 from argosy.deploy.config.file_settings import FileSettings
 from tests.unit.deploy.config.test_kind import read
 

@@ -7,8 +7,8 @@ import re
 
 import pytest
 
-from argosy.config_file.documents import ConfigFileError, parse_documents
-from argosy.daemon.flags import parse_partial
+from argosy._base.config_file.documents import ConfigFileError, parse_documents
+from argosy._servers.daemon.flags import parse_partial
 from argosy.deploy.config import kubelet
 from argosy.node_agent.config import Config
 from tests.root import ROOT

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from argosy.config_file.documents import ConfigFileError, parse_documents
+from argosy._base.config_file.documents import ConfigFileError, parse_documents
+from argosy._kube.objects.merge_patch import apply_merge_patch
 from argosy.deploy.config import registries, registry_hosts, toml
 from argosy.deploy.spec.layout import Layout
-from argosy.objects.merge_patch import apply_merge_patch
 
 CERTS = registry_hosts.HOSTS_DIR
 

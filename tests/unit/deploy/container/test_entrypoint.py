@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.deploy.container import entrypoint, readiness
 from argosy.deploy.machine import packages
 from argosy.deploy.spec import cluster

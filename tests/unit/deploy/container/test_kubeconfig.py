@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from argosy.base.well_known import cluster_name_from_context
+from argosy._base.well_known import cluster_name_from_context
 from argosy.deploy.container.kubeconfig import build_host_kubeconfig, parse_address
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy._diagnosis.recording import file
 from argosy.deploy.envtest import assets
-from argosy.recording import file
 from tests.unit.deploy.envtest_environment import Environment, has_flag
 
 Start = Callable[..., Environment]

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.control_plane.apiserver.config import Config
 from argosy.deploy.envtest import api_flags, apiserver, controllers, etcd, etcd_flags
 from argosy.deploy.envtest.command_line import FlagSet, FlagSpec, UsageError, help_text
-from argosy.host import real_host
-from argosy.wire import pki
 
 KNOWN = (
     FlagSpec("on", "bool"),

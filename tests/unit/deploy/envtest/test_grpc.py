@@ -7,8 +7,8 @@ from pathlib import Path
 import grpc
 import pytest
 
+from argosy._base.pb import api_pb2 as pb
 from argosy.deploy.envtest import assets
-from argosy.pb import api_pb2 as pb
 from tests.unit.deploy.envtest_environment import Environment
 
 

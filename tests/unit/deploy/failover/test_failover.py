@@ -5,21 +5,21 @@ from __future__ import annotations
 import asyncio
 import socket
 
-from argosy.base import component_pods
-from argosy.client import Client
-from argosy.daemon.entry import run_together
+from argosy._base import component_pods
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import conditions, meta
+from argosy._sdk.client import Client
+from argosy._servers.daemon.entry import run_together
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.failover.config import Config
 from argosy.deploy.failover.endpoints import EndpointReconciler
 from argosy.deploy.failover.probes import ControlPlaneProber, is_port_open
 from argosy.deploy.failover.virtual_ip import VirtualIpHolder
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsLocation
-from argosy.host import SeededRng
-from argosy.objects import conditions, meta
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
-from tests.scene import real_time, scene, virtual_time
+from tests.support.memory_api import MemoryApi
+from tests.support.scene import real_time, scene, virtual_time
 
 A, B, C = PLANES = ("192.0.2.1", "192.0.2.2", "192.0.2.3")
 

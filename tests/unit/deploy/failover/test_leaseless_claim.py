@@ -8,15 +8,15 @@ from dataclasses import dataclass
 
 import pytest
 
-from argosy.client import Client
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import errors
+from argosy._sdk.client import Client
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.failover.config import Config
 from argosy.deploy.failover.virtual_ip import VirtualIpHolder
-from argosy.host import SeededRng
-from argosy.objects import errors
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
-from tests.scene import scene, virtual_time
+from tests.support.memory_api import MemoryApi
+from tests.support.scene import scene, virtual_time
 from tests.unit.deploy.failover.test_failover import PLANES, A, B, C, FakeVirtualIp
 
 STEP_S = 0.1

@@ -9,7 +9,7 @@ import pytest
 
 from argosy.deploy.images import archive_contents, oci
 from argosy.deploy.images.archive_contents import ArchivedImage
-from tests.image_archives import docker_archive, pulled_archive, read_tar_files
+from tests.support.image_archives import docker_archive, pulled_archive, read_tar_files
 
 PUBLISHED = ("386", "amd64", "arm64")
 

@@ -13,7 +13,7 @@ import pytest
 
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux.polling import wait_until
-from tests.image_archives import read_tar_files
+from tests.support.image_archives import read_tar_files
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="machine code of x86-64")

@@ -8,7 +8,7 @@ import json
 import tarfile
 
 from argosy.deploy.images import oci
-from tests.image_archives import read_tar_files
+from tests.support.image_archives import read_tar_files
 
 
 def test_every_blob_is_where_its_digest_says() -> None:

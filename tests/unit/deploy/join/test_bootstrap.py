@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealClock, real_host
+from argosy._kube.objects import certificate_requests as requests
+from argosy._wire import pki
+from argosy._wire.http import MemoryHttpClient, Request, Response
 from argosy.deploy.join import bootstrap, cluster_info, discovery, tokens
 from argosy.deploy.join.cluster_info import ClusterInfo
-from argosy.host import RealClock, real_host
-from argosy.objects import certificate_requests as requests
-from argosy.wire import pki
-from argosy.wire.http import MemoryHttpClient, Request, Response
 
 AUTHORITY = pki.CertificateAuthority.create("test", real_host())
 PIN = tokens.compute_ca_hash(AUTHORITY.certificate)

@@ -8,16 +8,16 @@ from dataclasses import replace
 
 import pytest
 
-from argosy.client import Client
+from argosy._base.host import Host, RealRng, SeededRng, real_host
+from argosy._faults.simulation.core import virtual
+from argosy._sdk.client import Client
+from argosy._wire import pki
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.join import server_tokens, tokens
 from argosy.deploy.join.server_tokens import ControlPlaneBundle
 from argosy.deploy.join.tokens import TokenError
-from argosy.host import Host, RealRng, SeededRng, real_host
-from argosy.simulation.core import virtual
-from argosy.wire import pki
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
-from tests.scene import scene, virtual_time
+from tests.support.memory_api import MemoryApi
+from tests.support.scene import scene, virtual_time
 
 AUTHORITY = pki.CertificateAuthority.create("test", real_host()).key_pair
 BUNDLE = ControlPlaneBundle("unit", {"pki/ca.crt": AUTHORITY.certificate, "pki/ca.key": AUTHORITY.key})

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealRng
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec import layout as layout_module
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealRng
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.spec import port_mapping, replaced_components
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 ABOUT = BackupMetadata(archive.FORMAT_VERSION, "1.0", "one", False)
 

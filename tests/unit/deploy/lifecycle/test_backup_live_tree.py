@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.files import open_files
+from argosy._base.host import RealClock
 from argosy.deploy.lifecycle.backup import archive, live_tree
 from argosy.deploy.lifecycle.backup.archive import BackupMetadata, BackupReader
 from argosy.deploy.lifecycle.backup.live_tree import LiveTree
 from argosy.deploy.linux.polling import wait_until
-from argosy.files import open_files
-from argosy.host import RealClock
 
 ABOUT = BackupMetadata(archive.FORMAT_VERSION, "1.0", "one", True)
 TICK_NS = 20_000_000

@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._kube.scheduling import lost_volumes
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.backup import archive, restore, unsaved_volumes
 from argosy.deploy.lifecycle.backup.archive import BackupMetadata
@@ -23,9 +25,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint, Node
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.etcd.snapshot_file.contents import BadSnapshotFile
-from argosy.host import real_host
-from argosy.scheduling import lost_volumes
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 from tests.unit.etcd import snapshot_files
 
 SAVED = ClusterConfig("original", api_only=True, stores=1, address="127.0.0.1")

@@ -6,9 +6,9 @@ import copy
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.lifecycle.bring_up import build_dns_objects, update_addresses
 from argosy.deploy.spec.topology import DnsLocation
-from argosy.objects.types import JsonObject
 
 SERVER = DnsLocation("192.0.2.1", 10053, "", (), 10153)
 

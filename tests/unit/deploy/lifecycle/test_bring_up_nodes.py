@@ -6,13 +6,13 @@ import asyncio
 
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import taints
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.lifecycle.bring_up import StartupTimeoutError, wait_for_nodes
-from argosy.host import SeededRng
-from argosy.objects.types import JsonObject
-from argosy.scheduling import taints
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
+from tests.support.memory_api import MemoryApi
 
 
 def node(name: str, *, ready: str = "True", taint: str = "", boot: str = "now") -> JsonObject:

@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner, Result
 
+from argosy._base.files import mounts
+from argosy._base.host import RealRng
 from argosy.cli.app import build_app
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.cleanup import CleanupError
@@ -24,9 +26,7 @@ from argosy.deploy.spec.entries import Area
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.log_directory import delete_stale_logs
 from argosy.deploy.spec.shared_directory import create_state_dir
-from argosy.files import mounts
-from argosy.host import RealRng
-from tests.programs import require_root
+from tests.support.programs import require_root
 
 Mount = Callable[..., Path]
 

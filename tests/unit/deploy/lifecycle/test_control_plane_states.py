@@ -13,13 +13,13 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
+from argosy._base.host import real_host
 from argosy.deploy.lifecycle import control_plane_states
 from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.lifecycle.store.control_planes import ControlPlaneMachine, save_cached_planes
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import Layout
-from argosy.host import real_host
 
 FIRST, SECOND, GONE, SHARED = ADDRESSES = tuple(f"127.94.0.{number}" for number in (1, 2, 3, 100))
 

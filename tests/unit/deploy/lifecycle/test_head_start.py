@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.processes import read_start_ticks
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.linux import children

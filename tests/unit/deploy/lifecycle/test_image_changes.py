@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.chaos.kinds import holds
+from argosy.deploy.faults.kinds import holds
 from argosy.deploy.images import archives, builtin, catalog, oci
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.lifecycle.image_loading import changes
@@ -23,7 +23,7 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import image_sync
-from tests.image_archives import docker_archive
+from tests.support.image_archives import docker_archive
 
 pytestmark = pytest.mark.root
 

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy._sdk.manifests import reading
 from argosy.deploy.lifecycle import manifests
 from argosy.deploy.spec.layout import Layout
-from argosy.sdk.manifests import reading
 
 NAMESPACE = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n"
 

@@ -9,15 +9,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from argosy._base.host import RealClock
+from argosy._diagnosis.recording import recording_dir
+from argosy._diagnosis.recording.file_format import RecordingError, encode_line
+from argosy._diagnosis.recording.part import PartWriter
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.recorder import Recorder
-from argosy.host import RealClock
-from argosy.recording import recording_dir
-from argosy.recording.file_format import RecordingError, encode_line
-from argosy.recording.part import PartWriter
 
 
 def write_partial_recording(layout: Layout, *nodes: str) -> None:

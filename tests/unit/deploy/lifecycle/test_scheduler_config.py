@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.cli.cluster_config import process_flags, scheduler_file
 from argosy.control_plane.scheduler.configuration import file
 from argosy.deploy.lifecycle.backup import cluster_files
-from argosy.host import real_host
-from argosy.wire import pki
 from tests.unit.control_plane.scheduler.world import CONFIG_HEADER
 
 

@@ -6,15 +6,15 @@ import asyncio
 import os
 from dataclasses import replace
 
+from argosy._base.host import SeededRng, real_host
+from argosy._kube.objects import errors
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import SeededRng, real_host
-from argosy.objects import errors
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
+from tests.support.memory_api import MemoryApi
 
 
 def test_built_in_objects_that_exist_are_not_written_again(layout: Layout, config: ClusterConfig) -> None:

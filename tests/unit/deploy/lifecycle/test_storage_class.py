@@ -6,13 +6,13 @@ import asyncio
 
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import meta
+from argosy._kube.objects.storage import DEFAULT_CLASS_ANNOTATION
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.lifecycle import storage_class
-from argosy.host import SeededRng
-from argosy.objects import meta
-from argosy.objects.storage import DEFAULT_CLASS_ANNOTATION
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
+from tests.support.memory_api import MemoryApi
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from argosy.base.processes import read_start_ticks
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.lifecycle import cleanup, cluster_nodes
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import adoption

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._faults.explore.run.sandbox import RunLayout
+from argosy._wire import pki
 from argosy.deploy.machine.wrong_clock import describe_invalid_certificates
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.explore.run.sandbox import RunLayout
-from argosy.host import real_host
-from argosy.wire import pki
-from tests.clock import ManualClock
+from tests.support.clock import ManualClock
 
 DAY_S = 86400
 

@@ -12,7 +12,7 @@ from argosy.deploy.machine.checks import firewall
 from argosy.deploy.machine.checks.result import CheckScope, CheckStatus
 from argosy.deploy.network import machine_firewall
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint, NodeConfig
-from tests import firewalls
+from tests.support import firewalls
 from tests.unit import private_network
 from tests.unit.private_network import ADDRESS, ADDRESS_IPV6, shell
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.well_known import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import pod_bridge

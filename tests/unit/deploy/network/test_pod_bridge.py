@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.well_known import POD_BRIDGE
+from argosy._servers.pod_network import fixed_tables
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.machine import preflight
@@ -12,7 +13,6 @@ from argosy.deploy.network import pod_bridge
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.spec.layout import Layout, node_ip
 from argosy.deploy.spec.topology import NetworkMember
-from argosy.pod_network import fixed_tables
 
 pytestmark = pytest.mark.root
 PODS = {"cp-8": "10.244.1.2", "cp-9": "10.244.1.3"}

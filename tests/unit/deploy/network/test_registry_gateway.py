@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire.pki import CertificateAuthority
 from argosy.deploy.network.registry_gateway import RegistryGateway
-from argosy.host import real_host
-from argosy.wire.pki import CertificateAuthority
-from tests.ports import free_ports
-from tests.scene import real_time, scene
+from tests.support.ports import free_ports
+from tests.support.scene import real_time, scene
 
 KEY = "Argosy-Registry-Key: sesame\r\n"
 MANIFEST = "/v2/team/app/manifests/1.0"

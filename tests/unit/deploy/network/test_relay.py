@@ -13,8 +13,8 @@ from argosy.deploy.network import relay
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from tests.ports import free_ports
-from tests.scene import real_time, scene
+from tests.support.ports import free_ports
+from tests.support.scene import real_time, scene
 
 
 @scene(real_time, within_s=30)

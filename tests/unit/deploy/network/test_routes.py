@@ -4,15 +4,15 @@ import asyncio
 from collections.abc import Sequence
 from typing import cast
 
+from argosy._base.host import SeededRng, real_host
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.memory import MemoryNetwork
 from argosy.deploy.network.network import ClusterNetwork
 from argosy.deploy.network.routes import PodRouteReconciler, RouteTable, routes_to_pod
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import SeededRng, real_host
-from argosy.objects.types import JsonObject
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
-from tests.scene import real_time, scene
+from tests.support.memory_api import MemoryApi
+from tests.support.scene import real_time, scene
 
 
 class FakeRouteTable:

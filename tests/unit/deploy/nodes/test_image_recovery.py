@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.files import unpack_markers
 from argosy.deploy.images.store import containerd_files
 from argosy.deploy.nodes import disks, image_recovery
 from argosy.deploy.spec.cluster import NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.files import unpack_markers
 from tests.unit.small_disk import cut_power
 
 NODE = NodeConfig("node-1", 1, 1, 1 << 30, disks.MIN_DISK_BYTES)

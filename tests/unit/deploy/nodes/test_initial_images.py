@@ -17,7 +17,7 @@ from argosy.deploy.nodes import disks, image_recovery, initial_images
 from argosy.deploy.spec.cluster import NodeConfig
 from argosy.deploy.spec.layout import Layout, node_ip
 from argosy.deploy.spec.topology import NetworkMember
-from tests.processes import register_process
+from tests.support.processes import register_process
 from tests.unit.deploy.nodes.test_node import boot
 
 pytestmark = pytest.mark.root

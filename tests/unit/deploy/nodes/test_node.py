@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.processes import read_start_ticks
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.lifecycle import image_loading, launch
 from argosy.deploy.linux import cgroups, children, netns
@@ -22,7 +22,7 @@ from argosy.deploy.nodes import containerd, node
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig, save_config
 from argosy.deploy.spec.layout import Layout, control_plane_ip, node_ip
 from argosy.deploy.spec.topology import NetworkMember, build_lan_topology
-from tests.processes import register_process
+from tests.support.processes import register_process
 
 pytestmark = pytest.mark.root
 

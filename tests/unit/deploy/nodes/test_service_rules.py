@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects.times import rfc3339
 from argosy.deploy.nodes.service_rules import find_stale_services, is_changing
-from argosy.objects.times import rfc3339
 
 WEB = {"name": "web", "namespace": "default"}
 SERVICE = {"metadata": WEB, "spec": {"selector": {"app": "web"}, "clusterIP": "10.96.0.9"}}

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.chaos_mesh import crds as chaos_mesh
+from argosy._kube.chaos_mesh import crds as chaos_mesh
+from argosy._kube.objects import meta
 from argosy.control_plane.autoscaler.event_driven import argosy_crd as event_driven
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.registration.webhook_configuration import KEDA_CONFIG_NAME, WEBHOOK_CONFIG_NAME
@@ -20,7 +21,6 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.addon_list import ALL_ADDONS, METRICS_ADDON, Addon, resolve_addons
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import meta
 
 FLAGS = {"autoscaler": ["--scan-interval=1"], "etcd": ["--log-level=debug"]}
 

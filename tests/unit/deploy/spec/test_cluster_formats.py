@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from argosy import versions
+from argosy._faults.explore.run.sandbox import RunLayout
+from argosy._kube import versions
 from argosy.deploy.lifecycle.backup import restore
 from argosy.deploy.lifecycle.backup.archive import BackupReader
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.nodes import node
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, parse_config
-from argosy.explore.run.sandbox import RunLayout
 from tests.stored import EXTERNAL_ETCD_BACKUP, extract_archive, read_config
 
 RECORDED = ("kubernetes_version", "feature_gates", "created_by")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.deploy.spec.entries import Area
 from argosy.deploy.spec.layout import Layout
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.daemon import flags
+from argosy._servers.daemon import flags
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.nodes import containerd, node
 from argosy.deploy.spec import node_stop, processes

@@ -8,7 +8,7 @@ import pytest
 
 from argosy.deploy.spec.topology import LOOPBACK, Listener
 from argosy.deploy.supervisor.listening_sockets import ListenError, ListeningSockets
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 
 def test_sockets_are_kept_until_their_address_changes() -> None:

@@ -11,6 +11,10 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import SeededRng, real_host
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Call, Code, RpcError
 from argosy.cli.cluster_config.node_groups import parse_node_group, parse_node_groups
 from argosy.control_plane.autoscaler.nodes.provider import (
     InstanceErrorClass,
@@ -31,12 +35,8 @@ from argosy.deploy.supervisor.node_groups import LocalNodeGroups, build_node_tem
 from argosy.deploy.supervisor.node_groups_service import build_rpc_methods
 from argosy.deploy.supervisor.node_removal import NodeRemover
 from argosy.deploy.supervisor.unit import UnitState as UnitState
-from argosy.host import SeededRng, real_host
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Code, RpcError
-from tests.scene import scene
-from tests.waiting import wait_until
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 
 SMALL = NodeGroupConfig("small", 1, 3, 2, 1 << 30, ("pool=small",), ("dedicated=x:NoSchedule",))
 

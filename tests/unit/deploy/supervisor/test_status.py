@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import real_host
+from argosy._wire import pki
+from argosy._wire.server_tls import ServerContext
 from argosy.cli.diagnosis import status
 from argosy.deploy.spec.processes import TlsProbe
 from argosy.deploy.supervisor.status import check_process, collect_startup_status, collect_status, read_last_error
 from argosy.deploy.supervisor.unit import UnitState
-from argosy.host import real_host
-from argosy.wire import pki
-from argosy.wire.server_tls import ServerContext
 
 
 def test_the_last_error_of_a_log_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

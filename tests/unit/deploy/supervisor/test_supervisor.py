@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 import argosy
-from argosy.base.processes import read_start_ticks
-from argosy.base.well_known import IMPORT_ROOT
+from argosy._base.processes import read_start_ticks
+from argosy._base.well_known import IMPORT_ROOT
 from argosy.deploy.lifecycle import cleanup, control_socket, launch
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until

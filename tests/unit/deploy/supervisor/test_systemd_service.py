@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.processes import read_start_ticks
+from argosy._base.processes import read_start_ticks
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout

@@ -6,7 +6,7 @@ import signal
 
 from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.supervisor.unit import BACKOFF_RESET_S, Unit, UnitHooks
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 
 @scene(virtual_time)

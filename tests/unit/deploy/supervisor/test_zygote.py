@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.processes import read_start_ticks
-from argosy.base.well_known import IMPORT_ROOT
+from argosy._base.processes import read_start_ticks
+from argosy._base.well_known import IMPORT_ROOT
 from argosy.deploy.lifecycle.head_start import ARGV_PADDING_BYTES
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.children import RunningProcess, SpawnError

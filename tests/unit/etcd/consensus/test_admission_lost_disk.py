@@ -5,12 +5,12 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from argosy._faults.simulation.core import virtual
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._wire.rpc import RpcError
 from argosy.etcd.consensus import admission
 from argosy.etcd.consensus.admission import DataDirMismatchError
-from argosy.simulation.core import virtual
-from argosy.simulation.core.disk import SimDisk
-from argosy.wire.rpc import RpcError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put, start_cluster
 
 KEYS = [b"k%d" % number for number in range(5)]

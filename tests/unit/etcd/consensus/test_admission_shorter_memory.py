@@ -12,15 +12,15 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._wire.rpc import RpcError
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import admission
 from argosy.etcd.consensus.admission import DataDirMismatchError, PeerAdmission
 from argosy.etcd.storage import marks
 from argosy.etcd.storage.wal_format import WalCorrupt
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.disk import SimDisk
-from argosy.wire.rpc import RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 NAMES = ("m1", "m2", "m3")

@@ -6,14 +6,14 @@ import asyncio
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Code, RpcError
 from argosy.etcd.consensus import data_check, messages, raft_guard
 from argosy.etcd.member import Member
 from argosy.etcd.state import hashing
 from argosy.etcd.state.key_version import KeyVersion
 from argosy.etcd.state.machine import DIVERGENCE_ALARM, CommandKind
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Code, RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd import snapshot_files
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put, start_cluster

@@ -5,11 +5,11 @@ import asyncio
 import msgspec
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.errors import EtcdError, UnknownCommandError
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage import snapshot
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, start_cluster
 
 USER = pb.AuthUserAddRequest(name="ann", hashedPassword="digest").SerializeToString()

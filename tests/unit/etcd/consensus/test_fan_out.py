@@ -8,7 +8,7 @@ import pytest
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.fan_out import SEND_TO_ALL_DELAY_S
 from argosy.etcd.consensus.raft import LAZY_FLUSH_DELAY_S
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put, start_cluster
 
 NO_SNAPSHOTS = {"snapshot_bytes": 1 << 20}

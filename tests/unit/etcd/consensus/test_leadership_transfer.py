@@ -6,11 +6,11 @@ import asyncio
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.state.machine import CommandKind
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import scene, virtual_time
-from tests.soak import choose_seeds
+from tests.support.scene import scene, virtual_time
+from tests.support.soak import choose_seeds
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, put, start_cluster
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import scene, virtual_time
+from argosy._base.pb import etcd_pb2 as pb
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.sim_cluster import NAMES, Client, get, put, start_cluster
 
 

@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.consensus import data_check, raft_guard
 from argosy.etcd.state.machine import CommandKind
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd import snapshot_files
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 from tests.unit.etcd.consensus.test_data_check import assert_no_alarm, change_value, wait_for_alarm

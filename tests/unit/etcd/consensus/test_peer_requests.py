@@ -2,7 +2,7 @@ from types import SimpleNamespace
 
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peer_requests import PeerRequests
-from tests.clock import ManualClock
+from tests.support.clock import ManualClock
 
 
 def test_response_to_a_request_from_before_a_restart_is_ignored() -> None:

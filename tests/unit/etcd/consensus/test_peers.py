@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire.pki import CertificateAuthority
 from argosy.etcd.consensus import messages, peers
 from argosy.etcd.consensus.peers import PeerTlsContexts, TcpPeerTransport
 from argosy.etcd.state.members import PeerContact
-from argosy.host import real_host
-from argosy.wire.pki import CertificateAuthority
-from tests.ports import free_ports
-from tests.scene import scene
+from tests.support.ports import free_ports
+from tests.support.scene import scene
 
 CLUSTER = 4711
 

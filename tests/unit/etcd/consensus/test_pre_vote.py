@@ -6,12 +6,12 @@ import itertools
 import msgspec
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.pre_vote import PreVote
-from argosy.host import SeededRng
-from argosy.simulation.core import virtual
-from tests.scene import scene, virtual_time
-from tests.soak import choose_seeds
+from tests.support.scene import scene, virtual_time
+from tests.support.soak import choose_seeds
 from tests.unit.etcd.changing_cluster import ReconfigurableCluster
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, start_cluster
 

@@ -9,6 +9,9 @@ import asyncio
 from types import SimpleNamespace
 from typing import Any
 
+from argosy._base.host import Host, SeededRng
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._faults.simulation.core.virtual import VirtualClock
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.messages import AppendEntries, NextNodeIdx, RequestVote, ResponseVote
 from argosy.etcd.consensus.raft import Raft
@@ -19,10 +22,7 @@ from argosy.etcd.storage.entries import LogEntry
 from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal
 from argosy.etcd.storage.writers import LoopWriter
-from argosy.host import Host, SeededRng
-from argosy.simulation.core.disk import SimDisk
-from argosy.simulation.core.virtual import VirtualClock
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 DISK_S = 0.001
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._faults.simulation.core import virtual
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.messages import AppendEntries, ApplyCommand, InstallSnapshot, NextNodeIdx
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import DENIED
 from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE
-from argosy.simulation.core import virtual
 from tests.unit.etcd.guarded_side import OTHER, STRANGER, TERM, GuardHarness
 from tests.unit.etcd.sim_cluster import put, start_cluster
 

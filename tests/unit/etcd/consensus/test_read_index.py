@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.read_index import PING_ALL_DELAY_S, LeadershipCheck
 from argosy.etcd.consensus.reads import READ_INDEX_REQUEST, LinearizableReads
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, start_cluster
 
 

@@ -7,11 +7,11 @@ import asyncio
 import msgspec
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import RpcError
 from argosy.etcd.consensus import messages
 from argosy.etcd.state.members import MEMBER_REMOVE, MemberChange, encode_change
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
 
 FAILED_PRECONDITION, UNAVAILABLE = 9, 14

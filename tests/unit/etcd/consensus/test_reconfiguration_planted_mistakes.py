@@ -9,6 +9,9 @@ from typing import Any
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._wire.rpc import RpcError
 from argosy.etcd.consensus.pre_vote import PreVote
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.reconfiguration import Reconfiguration
@@ -17,10 +20,7 @@ from argosy.etcd.state import members
 from argosy.etcd.state.members import MEMBER_REMOVE, MemberChange
 from argosy.etcd.storage.identity import MemberIdentity
 from argosy.etcd.storage.wal import WalFailed
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.wire.rpc import RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer
 
 FOUNDERS = ("m1", "m2", "m3")

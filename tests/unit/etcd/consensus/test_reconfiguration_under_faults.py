@@ -8,10 +8,10 @@ import asyncio
 
 import pytest
 
-from argosy.simulation.core import virtual
+from argosy._faults.simulation.core import virtual
 from tests.history.checker import find_violations
 from tests.history.recorder import Recorder
-from tests.soak import choose_seeds
+from tests.support.soak import choose_seeds
 from tests.unit.etcd import sim_cluster
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer
 from tests.unit.etcd.data_hash import hash_data

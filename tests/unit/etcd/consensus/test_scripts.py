@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.simulation.core import virtual
+from argosy._faults.simulation.core import virtual
 from tests.unit.etcd.scripted_cluster import ScriptedCluster
 
 SCRIPTS = sorted(Path(__file__).with_name("scripts").glob("*.txt"))

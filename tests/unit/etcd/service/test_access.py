@@ -6,12 +6,12 @@ import asyncio
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
+from argosy._wire.rpc import RpcError
 from argosy.etcd.state import tokens
 from argosy.etcd.state.machine import CommandKind
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
-from argosy.wire.rpc import RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
 from tests.unit.etcd.sim_cluster import NAMES, Cluster, get, put, start_cluster
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS

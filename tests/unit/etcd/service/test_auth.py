@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import SeededRng, real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.pb import users_pb2
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.pki import CertificateAuthority
+from argosy._wire.rpc import Channel, RpcError, Tls, wait_ready
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.member import Member
 from argosy.etcd.state.machine import CommandKind
-from argosy.host import SeededRng, real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.pb import users_pb2
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.pki import CertificateAuthority
-from argosy.wire.rpc import Channel, RpcError, Tls, wait_ready
-from tests.scene import real_time, scene, virtual_time
 from tests.stored.write_users import ADDRESS, config
+from tests.support.scene import real_time, scene, virtual_time
 from tests.unit.etcd.sim_cluster import NAMES, start_cluster
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.config import RequestLimits
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 
 PUT = pb.PutRequest(key=b"k", value=b"v")

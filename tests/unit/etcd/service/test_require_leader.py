@@ -5,9 +5,9 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, RpcError
-from tests.scene import scene, virtual_time
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import Channel, RpcError
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.sim_cluster import NAMES, start_cluster
 
 WATCH = "/etcdserverpb.Watch/Watch"

@@ -4,11 +4,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._base.host import File
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.etcd.snapshot_file import bolt
 from argosy.etcd.snapshot_file.bolt_reader import BoltReader, InvalidBoltFileError
 from argosy.etcd.snapshot_file.bolt_writer import BoltWriter, Bucket
-from argosy.host import File
-from argosy.simulation.core.disk import SimDisk
 
 keys = st.binary(min_size=1, max_size=40)
 values = st.one_of(st.binary(max_size=40), st.integers(0, 20_000).map(lambda size: b"v" * size))

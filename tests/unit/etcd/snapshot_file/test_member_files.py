@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import SeededRng, real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.memory import MemoryNetwork
 from argosy.etcd.config import Config
 from argosy.etcd.member import Member
 from argosy.etcd.snapshot_file.member_files import read_member
 from argosy.etcd.state.machine import CommandKind
-from argosy.host import SeededRng, real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.memory import MemoryNetwork
 from tests.unit.etcd import snapshot_files
 
 KEYS = [b"key-%02d" % number for number in range(40)]

@@ -6,6 +6,8 @@ import struct
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.etcd import errors
 from argosy.etcd.config import Config
 from argosy.etcd.snapshot_file import auth_buckets, buckets
@@ -13,9 +15,7 @@ from argosy.etcd.snapshot_file.contents import BadSnapshotFile
 from argosy.etcd.snapshot_file.restore import MAX_INITIAL_REVISION, restore_data_dir
 from argosy.etcd.state.machine import DIVERGENCE_ALARM, CommandKind, StateMachine
 from argosy.etcd.storage import snapshot
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.disk import SimDisk
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd import snapshot_files
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put
 

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from argosy.etcd.storage import lost_files
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd import snapshot_files
 from tests.unit.etcd.changing_cluster import Operator
 

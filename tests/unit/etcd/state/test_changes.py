@@ -4,11 +4,11 @@ import base64
 import tracemalloc
 from collections.abc import Iterator
 
+from argosy._base.host import SeededRng
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state.changes import ChangeLog
 from argosy.etcd.state.key_version import KeyVersion
 from argosy.etcd.state.machine import CommandKind, StateMachine
-from argosy.host import SeededRng
-from argosy.pb import etcd_pb2 as pb
 
 
 class NonIterableList(list[KeyVersion]):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state import history as history_module
 from argosy.etcd.state.machine import CommandKind, StateMachine
-from argosy.pb import etcd_pb2 as pb
 from tests.unit.etcd.history_size import assert_history_size
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state.key_version import KeyVersion
-from argosy.pb import etcd_pb2 as pb
 
 
 @given(

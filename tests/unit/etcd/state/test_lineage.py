@@ -6,12 +6,12 @@ import contextlib
 
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.state.history import MvccHistory
 from argosy.etcd.state.lineage import find_contradiction
 from argosy.etcd.state.machine import CommandKind, StateMachine
-from argosy.host import SeededRng
-from argosy.pb import etcd_pb2 as pb
 
 
 def play(steps: str) -> MvccHistory:

@@ -4,12 +4,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.snapshot_file.contents import SnapshotFileContents
 from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.etcd.storage.snapshot import SnapshotHeader, read_snapshot, write_snapshot
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.disk import SimDisk
 from tests.unit.etcd.data_hash import hash_data
 from tests.unit.etcd.history_size import assert_history_size
 from tests.unit.etcd.snapshot_files import save

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state import protobuf
-from argosy.pb import etcd_pb2 as pb
 
 
 @pytest.mark.parametrize("bits", range(0, 63, 7))

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.state.machine import CommandKind, StateMachine
-from argosy.pb import etcd_pb2 as pb
 
 
 def test_range_response_is_truncated_to_limit_bytes() -> None:

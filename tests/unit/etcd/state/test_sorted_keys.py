@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._base.host import SeededRng
 from argosy.etcd.state.sorted_keys import MAX_KEYS_PER_CHUNK, SortedKeys
-from argosy.host import SeededRng
 
 
 @given(st.integers(0, 10**6))

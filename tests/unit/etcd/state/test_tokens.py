@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.pb import users_pb2
 from argosy.etcd.state import tokens
-from argosy.pb import users_pb2
 
 
 def test_idle_tokens_expire_and_the_oldest_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:

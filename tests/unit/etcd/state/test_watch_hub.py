@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.state.watch_hub import WatchStream
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import real_time, scene, virtual_time
+from tests.support.scene import real_time, scene, virtual_time
 
 
 @scene(real_time)

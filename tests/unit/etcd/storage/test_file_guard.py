@@ -11,6 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealDisk, SeededRng, real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.memory import MemoryNetwork
 from argosy.etcd import errors
 from argosy.etcd.config import Config
 from argosy.etcd.data_dir import find_damage
@@ -19,10 +22,7 @@ from argosy.etcd.snapshot_file.member_files import read_member
 from argosy.etcd.state.machine import CommandKind
 from argosy.etcd.storage import file_guard
 from argosy.etcd.storage.guard_files import REPLACED_DIR, REWRITTEN_FILE, VERIFY_FILE
-from argosy.host import RealDisk, SeededRng, real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.memory import MemoryNetwork
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 KEYS = [b"key-%02d" % number for number in range(40)]
 

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.etcd.__main__ import run_member
 from argosy.etcd.config import Config
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal_format import WalCorrupt
-from argosy.host import real_host
-from argosy.simulation.core.disk import SimDisk
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd import snapshot_files
 from tests.unit.etcd.changing_cluster import ReconfigurableCluster
 from tests.unit.etcd.sim_cluster import NAMES, Client, put

@@ -4,8 +4,8 @@ import os
 from pathlib import Path
 from unittest import mock
 
+from argosy._base.host import RealDisk
 from argosy.etcd.storage.record_disk import RecordingDisk
-from argosy.host import RealDisk
 
 
 def test_a_kill_between_two_deletions_leaves_no_gap_between_segments(tmp_path: Path) -> None:

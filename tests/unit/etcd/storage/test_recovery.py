@@ -2,7 +2,7 @@
 
 import asyncio
 
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.sim_cluster import Client, Cluster, get, put, start_cluster
 
 

@@ -5,12 +5,12 @@ from collections.abc import Callable
 
 import pytest
 
+from argosy._base.host import File, SeededRng
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.etcd.storage.wal import Wal, WalFailed
 from argosy.etcd.storage.wal_format import WalCorrupt, WalOwnerMismatch
 from argosy.etcd.storage.writers import ThreadWriter
-from argosy.host import File, SeededRng
-from argosy.simulation.core.disk import SimDisk
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 
 def run_inline(work: Callable[[], None], done: Callable[[BaseException | None], None]) -> None:

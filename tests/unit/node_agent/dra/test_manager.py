@@ -8,20 +8,20 @@ from typing import Any
 
 import pytest
 
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
+from argosy._base.pb import dra_health_pb2 as health_pb
+from argosy._base.pb import dra_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Call, Methods
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
 from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.images.pull_records import FileCheckpointStore
 from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
-from argosy.objects import meta
-from argosy.pb import dra_health_pb2 as health_pb
-from argosy.pb import dra_pb2 as pb
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Methods
-from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.builders import DRIVER, claim, resource_slice
+from tests.support.scene import scene
+from tests.unit.argosy._kube.scheduling.devices.builders import DRIVER, claim, resource_slice
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 

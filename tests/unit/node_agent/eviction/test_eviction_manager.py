@@ -6,12 +6,12 @@ import asyncio
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
 from argosy.node_agent.hollow.hollow_agent import HollowFacts
 from argosy.node_agent.node.node_status import SignalLevel
 from argosy.node_agent.node.pressure import IMAGEFS_SIGNAL, MEMORY_SIGNAL, NODEFS_SIGNAL, PID_SIGNAL
 from argosy.node_agent.runtime.interface import ContainerStats
-from argosy.objects import conditions, meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 GIB, MIB = 1 << 30, 1 << 20

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.eviction.ranking import (
     PodConsumption,
     ThresholdTracker,
@@ -12,7 +13,6 @@ from argosy.node_agent.eviction.ranking import (
 )
 from argosy.node_agent.node.node_status import SignalLevel
 from argosy.node_agent.node.pressure import MEMORY_SIGNAL, NODEFS_SIGNAL, PID_SIGNAL, Threshold
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 GIB, MIB = 1 << 30, 1 << 20

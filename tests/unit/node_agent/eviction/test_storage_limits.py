@@ -2,9 +2,9 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.eviction.storage_limits import StorageUsage, find_exceeded_limit
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
+from argosy._kube.objects.chaos.hits import Hits
 from argosy.node_agent.faults.hit_counters import HitCounters, HitFiles
 from argosy.node_agent.faults.injection import Injection, Subject
-from argosy.objects.chaos.hits import Hits
 
 
 def injection(files: HitFiles, fault: str, pod: str) -> Injection:

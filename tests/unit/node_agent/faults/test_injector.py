@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import msgspec
 
-from argosy.host import RealClock
+from argosy._base.host import RealClock
 from argosy.node_agent.faults.injection import Request, Response
 from argosy.node_agent.faults.injector import STAND_IN, InjectorServer
 from argosy.node_agent.faults.workers import Workers

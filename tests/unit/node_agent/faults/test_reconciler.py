@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
+from argosy._base.host import real_host
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.effects import EffectKind
 from argosy.node_agent.faults.injection import Injection, Lapse

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import syscalls
-from argosy.base.descriptors import wait_readable
-from argosy.base.processes import read_stat
-from argosy.host import real_host
+from argosy._base import syscalls
+from argosy._base.descriptors import wait_readable
+from argosy._base.host import real_host
+from argosy._base.processes import read_stat
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.stress import Stress

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from argosy.host import real_host
+from argosy._base.host import real_host
 from argosy.node_agent.faults.clock.skew import Skew
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.hit_counters import HitFiles

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from types import SimpleNamespace
 
-from argosy.daemon.status_server import MAX_CONNECTIONS, StatusRequest
+from argosy._wire.status_server import MAX_CONNECTIONS, StatusRequest
 from argosy.node_agent.hollow.hollow_server import AddressBlock, HollowServer, build_kubelet_lookup
-from tests.clock import ManualClock
-from tests.scene import real_time, scene
+from tests.support.clock import ManualClock
+from tests.support.scene import real_time, scene
 
 NO_API = SimpleNamespace(tokenreviews=None, subjectaccessreviews=None)
 NODES = {0: ("hollow-1", SimpleNamespace), 255: ("hollow-256", lambda: None)}

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import conditions, meta, storage
+from argosy._wire.memory import MemoryNetwork
 from argosy.node_agent.hollow.nodes import Config, container_lifetime_s, run
-from argosy.objects import conditions, meta, storage
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NodeApi, make_pod
 
 CONFIG = Config(

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects import errors
 from argosy.node_agent.kubelet_api.access import AccessChecker, subresources_for_path
-from argosy.objects import errors
-from tests.clock import ManualClock
-from tests.scene import real_time, scene
+from tests.support.clock import ManualClock
+from tests.support.scene import real_time, scene
 
 PROMETHEUS = "system:serviceaccount:monitoring:prometheus"
 ADMINISTRATOR = {"subject": ((("organizationName", "system:masters"),), (("commonName", "admin"),))}

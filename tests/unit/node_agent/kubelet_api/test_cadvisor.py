@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from argosy.daemon.exposition import render_body
+from argosy._wire.metrics.exposition import render_body
 from argosy.node_agent.kubelet_api.cadvisor import metric_families
 from argosy.node_agent.node.node_status import SystemInfo
 from tests.unit.node_agent.kubelet_api.known_usage import NODE_USAGE, SAMPLE_TIME_S

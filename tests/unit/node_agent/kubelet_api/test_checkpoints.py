@@ -6,9 +6,9 @@ from pathlib import Path
 import orjson
 import pytest
 
-from argosy.streaming import http1
-from argosy.streaming.http1 import Target
-from tests.scene import scene
+from argosy._wire.streaming import http1
+from argosy._wire.streaming.http1 import Target
+from tests.support.scene import scene
 from tests.unit.stream_path import stream_path
 
 

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.node_agent.kubelet_api import container_lookup
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.log_lines import cri_log_line
 from tests.unit.stream_path import stream_path
 

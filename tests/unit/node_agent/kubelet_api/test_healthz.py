@@ -3,7 +3,7 @@
 import asyncio
 
 from argosy.node_agent.kubelet_api.healthz import MAX_RELIST_AGE_S, Healthz
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, run_on_node
 
 

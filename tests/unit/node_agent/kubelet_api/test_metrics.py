@@ -2,10 +2,10 @@
 
 import asyncio
 
-from argosy.daemon.exposition import render_body
+from argosy._wire.metrics.exposition import render_body
 from argosy.node_agent.kubelet_api import metrics
 from argosy.node_agent.runtime.fake import FakeLatencies
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
+from argosy._wire.streaming import http1
+from argosy._wire.streaming.http1 import Target
 from argosy.control_plane.apiserver.edges.streaming.dial import build_certificate_verifier
 from argosy.node_agent.kubelet_api import host_logs, service_logs
-from argosy.streaming import http1
-from argosy.streaming.http1 import Target
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.stream_path import Pki, stream_path
 
 

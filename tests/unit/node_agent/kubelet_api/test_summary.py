@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from argosy.daemon.exposition import render_body
+from argosy._wire.metrics.exposition import render_body
 from argosy.node_agent.kubelet_api.summary import (
     FilesystemStats,
     NodeIdentity,

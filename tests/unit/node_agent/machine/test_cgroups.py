@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.files.mounts import parse_mounts
+from argosy._base.files.mounts import parse_mounts
 from argosy.node_agent.machine.cgroups import NodeCgroups, find_cgroup_mounts
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits
 from argosy.node_agent.runtime.cri_convert import container_config_to_proto

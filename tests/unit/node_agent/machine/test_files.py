@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.files import LOG_RETENTION_SWEEPS, NodeFiles
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 

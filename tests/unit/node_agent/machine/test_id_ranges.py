@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.daemon.flags import parse_partial
+from argosy._servers.daemon.flags import parse_partial
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine.files import NodeFiles
 from argosy.node_agent.machine.id_ranges import IdRangeAllocator

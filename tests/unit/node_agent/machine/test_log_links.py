@@ -3,9 +3,9 @@
 import os
 from pathlib import Path
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.files import LOG_RETENTION_SWEEPS, NodeFiles
 from argosy.node_agent.machine.log_links import link_name
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 

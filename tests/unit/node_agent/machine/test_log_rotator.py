@@ -7,7 +7,7 @@ from pathlib import Path
 from argosy.node_agent.machine.log_rotator import LogRotator
 from argosy.node_agent.runtime import rotated_logs
 from argosy.node_agent.runtime.interface import TIMEOUT, ContainerState, ContainerStatus, RuntimeFailure
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.small_disk import fill, small_disk
 
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects import conditions
+from argosy._servers.pod_network import condition
 from argosy.node_agent.network import health
 from argosy.node_agent.node import node_status
 from argosy.node_agent.node.pressure import NodePressure
-from argosy.objects import conditions
-from argosy.pod_network import condition
 from tests.unit import private_network
 from tests.unit.private_network import shell
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from argosy.base.well_known import VXLAN_DEVICE
+from argosy._base.well_known import VXLAN_DEVICE
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.node_network import CniNetwork

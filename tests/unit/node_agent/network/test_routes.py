@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._servers.pod_network.pod_routes import PodRoutes
+from argosy._wire.memory import MemoryNetwork
 from argosy.node_agent.network.routes import NodeRoutes
-from argosy.pod_network.pod_routes import PodRoutes
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi
+from tests.support.memory_api import MemoryApi
 
 
 class DryRunRoutes(PodRoutes):

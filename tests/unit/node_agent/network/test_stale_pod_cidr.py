@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.base.well_known import POD_BRIDGE
+from argosy._base.well_known import POD_BRIDGE
 from argosy.node_agent.network.stale_pod_cidr import remove_stale_gateways
 from tests.unit.node_agent.proxy.conftest import Lan, lan, run_in_namespace  # noqa: F401
 

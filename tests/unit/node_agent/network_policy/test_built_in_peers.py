@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import ipaddress
 
+from argosy._kube.network_policy.built_in_peers import parse_built_in_component
+from argosy._kube.network_policy.policy import IpBlock, parse_pod, parse_policy
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.lifecycle.bring_up import build_dns_objects
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.topology import DnsLocation
-from argosy.network_policy.built_in_peers import parse_built_in_component
-from argosy.network_policy.policy import IpBlock, parse_pod, parse_policy
 from argosy.node_agent.network_policy.compiler import Chain, PolicyCompiler
-from argosy.objects.types import JsonObject
 
 KUBE_SYSTEM = {"kubernetes.io/metadata.name": "kube-system"}
 DNS_PORTS = [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]

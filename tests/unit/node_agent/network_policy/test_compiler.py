@@ -8,7 +8,9 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.network_policy.policy import IpBlock, parse_pod, parse_policy, strip_unused_pod_fields
+from argosy._kube.network_policy.policy import IpBlock, parse_pod, parse_policy, strip_unused_pod_fields
+from argosy._kube.objects import selectors
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.network_policy.compiler import (
     Chain,
     DesiredRules,
@@ -17,8 +19,6 @@ from argosy.node_agent.network_policy.compiler import (
     merge_port_ranges,
 )
 from argosy.node_agent.network_policy.policy_table import PolicyTableState, render_empty_table
-from argosy.objects import selectors
-from argosy.objects.types import JsonObject
 
 NODE = "n1"
 LABELS = st.dictionaries(st.sampled_from("ab"), st.sampled_from("xy"))

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.network_policy.policy import parse_pod, parse_policy
+from argosy._kube.network_policy.policy import parse_pod, parse_policy
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
 from argosy.node_agent.network_policy.policy_table import PolicyTable
-from argosy.objects.types import JsonObject
-from tests.nft_log import NftLog
-from tests.scene import real_time, scene
+from tests.support.nft_log import NftLog
+from tests.support.scene import real_time, scene
 
 pytestmark = pytest.mark.root
 

@@ -13,13 +13,13 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from argosy.host import RealClock, real_host
+from argosy._base.host import RealClock, real_host
+from argosy._kube.objects import certificate_requests as requests
+from argosy._kube.objects.errors import ApiError, unavailable
+from argosy._wire import pki
 from argosy.node_agent.config import Config
 from argosy.node_agent.node import certificates
 from argosy.node_agent.node.certificates import CertificateRotator
-from argosy.objects import certificate_requests as requests
-from argosy.objects.errors import ApiError, unavailable
-from argosy.wire import pki
 
 CA = pki.CertificateAuthority.create("test", real_host())
 

@@ -1,9 +1,9 @@
 """Tests that a spot interruption notice drains the node, in virtual time."""
 
-from argosy.lookup.instance_metadata import MetadataError
+from argosy._kube.objects.errors import ApiError
+from argosy._servers.lookup.instance_metadata import MetadataError
 from argosy.node_agent.node.interruption import SpotInterruptionHandler
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import node, pod
 from tests.unit.control_plane.controllers.world import World, run
 

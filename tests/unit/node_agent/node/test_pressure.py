@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.config import DEFAULT_HARD_EVICTION_THRESHOLDS
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.node_status import NodePressure, SignalLevel
 from argosy.node_agent.node.pressure import IMAGEFS_SIGNAL, MEMORY_SIGNAL, NODEFS_SIGNAL, PID_SIGNAL, Threshold
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 GIB, MIB = 1 << 30, 1 << 20

@@ -2,13 +2,13 @@
 
 import asyncio
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import unavailable
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.hollow.hollow_agent import HollowFacts
 from argosy.node_agent.node.node_status import SignalLevel
 from argosy.node_agent.node.pressure import NODEFS_SIGNAL
-from argosy.objects import conditions, meta
-from argosy.objects.errors import unavailable
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 

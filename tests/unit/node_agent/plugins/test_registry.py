@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.pb import plugin_registration_pb2 as pb
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Call, Methods, Server
 from argosy.node_agent.plugins import directory_watch
 from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
 from argosy.node_agent.plugins.registry import PluginRegistry
-from argosy.pb import plugin_registration_pb2 as pb
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Call, Methods, Server
-from tests.scene import scene
-from tests.waiting import wait_until
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 
 
 class Node:

@@ -2,10 +2,10 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.hollow.hollow_agent import HollowFacts
 from argosy.node_agent.pod.admission import check_admission
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 

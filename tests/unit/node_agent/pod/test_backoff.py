@@ -1,7 +1,7 @@
 """Tests for exponential backoff."""
 
+from argosy._kube.objects.durations import format_go_duration
 from argosy.node_agent.pod.backoff import Backoff
-from argosy.objects.durations import format_go_duration
 
 
 def test_backoff() -> None:

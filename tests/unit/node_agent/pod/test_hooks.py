@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.http import HttpError, MemoryHttpClient, Request, Response
 from argosy.node_agent.pod.probes.http_action import build_url, resolve_port
 from argosy.node_agent.runtime.interface import ExecResult
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpError, MemoryHttpClient, Request, Response
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 from tests.unit.node_agent.pod.probe_cases import SUBJECT
 

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.preemption import select_victims
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 CRITICAL = 2_000_000_000

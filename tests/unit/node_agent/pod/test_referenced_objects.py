@@ -7,8 +7,8 @@ from unittest import mock
 
 import pytest
 
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

@@ -1,11 +1,11 @@
 """Tests that pods needing newer runtime features either get them or do not run."""
 
+from argosy._base.pb import cri_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import container_config_to_proto, sandbox_config_to_proto
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.pb import cri_pb2 as pb
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 

@@ -3,11 +3,11 @@
 import base64
 from pathlib import Path
 
+from argosy._base.host import real_host
+from argosy._diagnosis.recording.text_redaction import redact_text
+from argosy._faults.explore.run.sandbox import RunLayout
 from argosy.deploy.spec.known_secrets import load_secret_values
-from argosy.explore.run.sandbox import RunLayout
-from argosy.host import real_host
 from argosy.node_agent.pod.secret_tracking import SecretTracker
-from argosy.recording.text_redaction import redact_text
 
 
 def test_values_from_before_and_after_a_restart_are_redacted(tmp_path: Path) -> None:

@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.kubelet_api.metrics import operation_metrics
 from argosy.node_agent.pod.images.pull_records import FileCheckpointStore
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 CRITICAL = 2_000_000_000

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 WEB = "default/web"

@@ -6,7 +6,7 @@ import pytest
 
 from argosy.node_agent.pod.status.pod_status import PodFailure
 from argosy.node_agent.runtime.interface import ContainerState
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 IGNORES_SIGTERM = {"fake.argosy.dev/stop-after-s": "1000"}

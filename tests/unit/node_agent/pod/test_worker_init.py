@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime.interface import UNAVAILABLE, ContainerState, RuntimeFailure
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 WEB = "default/web"

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from argosy.node_agent.runtime.fake import FakeLatencies
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, Sandbox, SandboxConfig
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 RuntimeFault = Callable[[Callable[..., Awaitable[Any]]], Callable[..., Awaitable[Any]]]

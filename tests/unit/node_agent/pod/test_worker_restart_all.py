@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from argosy.objects import conditions
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects import conditions
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 RULE = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}

@@ -8,13 +8,13 @@ from unittest import mock
 
 import pytest
 
-from argosy.network_policy.policy import parse_pod, strip_unused_pod_fields
+from argosy._kube.network_policy.policy import parse_pod, strip_unused_pod_fields
+from argosy._kube.objects import conditions
+from argosy._kube.objects.sandbox_addresses import READY_TO_START_CONDITION, read_addresses
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.fake import FakeLatencies
 from argosy.node_agent.runtime.interface import UNAVAILABLE, RuntimeFailure
-from argosy.objects import conditions
-from argosy.objects.sandbox_addresses import READY_TO_START_CONDITION, read_addresses
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 run = partial(run_on_node, start=False)

@@ -5,6 +5,7 @@ import base64
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.environment import (
     ContainerConfigError,
     PodRuntimeInfo,
@@ -12,7 +13,6 @@ from argosy.node_agent.pod_spec.environment import (
     expand_variables,
     service_variables,
 )
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 SURROUNDINGS = PodRuntimeInfo(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4", "memory": "8Gi"}, ())

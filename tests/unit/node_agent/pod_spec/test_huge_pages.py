@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
+from argosy._kube.objects import meta
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.node.node_status import Capacity, allocatable_list
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.pod_spec.resources import pod_limits
-from argosy.objects import meta
 from tests.unit.node_agent.machines import GIB, guaranteed_container, pod_with_containers
 from tests.unit.node_agent.node_world import NODE, World, run_on_node
 

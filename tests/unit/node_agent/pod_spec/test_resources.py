@@ -1,8 +1,8 @@
 """Tests for converting requests and limits to cgroup values and OOM scores."""
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec import resources
 from argosy.node_agent.pod_spec.field_refs import resolve_resource_field_ref
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 

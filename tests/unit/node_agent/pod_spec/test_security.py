@@ -2,6 +2,7 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.pod_spec.security import container_security, join_target_pid_namespace, sandbox_security
 from argosy.node_agent.runtime.cri_convert import container_config_to_proto
@@ -18,7 +19,6 @@ from argosy.node_agent.runtime.interface import (
     SELinuxLabel,
 )
 from argosy.node_agent.runtime.pod_state import build_pod_state
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 

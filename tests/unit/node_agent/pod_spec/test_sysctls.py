@@ -2,9 +2,9 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.admission import check_admission
 from argosy.node_agent.pod_spec.sysctls import build_allowlist
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 

@@ -16,7 +16,7 @@ from argosy.deploy.linux.netns import run_ip_batch
 from argosy.node_agent.proxy.iptables import IptablesApplier
 from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.nftables import NftablesApplier
-from tests.programs import require_root
+from tests.support.programs import require_root
 from tests.unit.fake_api import FakeApi
 
 T = TypeVar("T")

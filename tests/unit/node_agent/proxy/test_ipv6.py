@@ -9,6 +9,8 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.load_balancer import ASSIGNED_NODE_ANNOTATION
+from argosy._wire import floating_ip
 from argosy.cli.cluster_config import process_flags
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import service_ports
@@ -18,8 +20,6 @@ from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy import Config
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
-from argosy.objects.load_balancer import ASSIGNED_NODE_ANNOTATION
-from argosy.wire import floating_ip
 from tests.unit.node_agent.proxy.conftest import (
     APPLIERS,
     MODES,

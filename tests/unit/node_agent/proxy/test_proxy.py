@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._servers.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.proxy import removed_rules, service_ports
 from argosy.node_agent.proxy.conntrack import DeleteArgs
@@ -19,11 +20,10 @@ from argosy.node_agent.proxy.iptables import IptablesApplier
 from argosy.node_agent.proxy.proxy import Config, ServiceProxy
 from argosy.node_agent.proxy.service_health import ServiceHealthServer
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
-from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
-from tests.ports import free_ports
-from tests.scene import real_time, scene, virtual_time
+from tests.support.ports import free_ports
+from tests.support.scene import real_time, scene, virtual_time
+from tests.support.waiting import wait_until
 from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S
-from tests.waiting import wait_until
 
 NODE = {"metadata": {"name": "node-1"}}
 CONFIG = Config(

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from argosy.daemon.exposition import render_body
+from argosy._wire.metrics.exposition import render_body
 from argosy.node_agent.network.command import run
 from argosy.node_agent.proxy import iptables, service_ports
 from argosy.node_agent.proxy.conntrack import MAX_DELETE_COMMANDS, ConntrackCleaner, find_stale_entries
@@ -24,8 +24,8 @@ from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
-from tests.clock import ManualClock
-from tests.nft_log import NftLog
+from tests.support.clock import ManualClock
+from tests.support.nft_log import NftLog
 from tests.unit.node_agent.proxy.conftest import APPLIERS, MODES, NO_RESPONSE_TIMEOUT_S, run_in_namespace
 
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import orjson
 
-from argosy.daemon.api_calls import ApiCallMetrics
-from argosy.daemon.status_server import StatusRequest
+from argosy._kube.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
+from argosy._kube.objects.times import rfc3339
+from argosy._servers.daemon.api_calls import ApiCallMetrics
+from argosy._wire.status_server import StatusRequest
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.proxy_status import TO_BE_DELETED_TAINT, ProxyStatusEndpoints
-from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
-from argosy.objects.times import rfc3339
-from tests.clock import ManualClock
-from tests.scene import real_time, scene
+from tests.support.clock import ManualClock
+from tests.support.scene import real_time, scene
 
 
 def endpoint_slice(at, name="web-1"):

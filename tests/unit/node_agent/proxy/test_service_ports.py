@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.load_balancer import ASSIGNED_NODE_ANNOTATION
 from argosy.node_agent.proxy import service_ports
-from argosy.objects.load_balancer import ASSIGNED_NODE_ANNOTATION
 from tests.unit.node_agent.proxy.service_cases import BALANCER, NODE, VIP
 
 

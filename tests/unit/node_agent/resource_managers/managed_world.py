@@ -8,17 +8,17 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from argosy.daemon.exposition import render_body
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.metrics.exposition import render_body
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.hollow.hollow_agent import HollowBootTracker, build_hollow_config, build_hollow_kubelet
 from argosy.node_agent.resource_managers import metrics, policies
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.node_agent.runtime.interface import ContainerConfig
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.wire.memory import MemoryNetwork
-from tests.device_plugin import DevicePlugin
+from tests.support.device_plugin import DevicePlugin
 from tests.unit.node_agent.machines import GIB, machine
 from tests.unit.node_agent.node_world import NODE, World, run_on_node
 

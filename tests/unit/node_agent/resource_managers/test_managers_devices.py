@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.pb import device_plugin_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._wire.rpc import RpcError
 from argosy.node_agent.plugins.plugin import PluginInfo
 from argosy.node_agent.runtime.interface import Device, Mount
-from argosy.objects import meta
-from argosy.pb import device_plugin_pb2 as pb
-from argosy.wire.rpc import RpcError
 from tests.unit.node_agent.machines import guaranteed_container, pod_with_containers
 from tests.unit.node_agent.node_world import NODE
 from tests.unit.node_agent.resource_managers.managed_world import GPU, ManagedNode, run_on_managed_node

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.objects import conditions, meta
+from argosy._kube.objects import conditions, meta
 from tests.unit.node_agent.machines import guaranteed_container, pod_with_containers
 from tests.unit.node_agent.node_world import NODE, make_pod
 from tests.unit.node_agent.resource_managers.managed_world import (

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from google.protobuf.json_format import MessageToDict
 
-from argosy.daemon.exposition import render_body
+from argosy._base.pb import pod_resources_pb2 as pb
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.metrics.exposition import render_body
+from argosy._wire.rpc import RpcError, wait_ready
 from argosy.node_agent.pod.claim_interface import ClaimPreparer, PreparedClaim, PreparedDevice
 from argosy.node_agent.resource_managers.pod_resources_server import GRPC_SERVICE_PATH, PodResourcesServer
-from argosy.objects.types import JsonObject
-from argosy.pb import pod_resources_pb2 as pb
-from argosy.wire.rpc import RpcError, wait_ready
 from tests.unit.node_agent.machines import guaranteed_container, pod_with_containers
 from tests.unit.node_agent.resource_managers.managed_world import (
     GPU,

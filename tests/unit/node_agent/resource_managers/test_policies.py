@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from argosy.daemon.flags import parse_partial
+from argosy._servers.daemon.flags import parse_partial
 from argosy.node_agent.config import Config
 from argosy.node_agent.resource_managers import policies
 from argosy.node_agent.topology.layout import MachineTopology, format_cpuset

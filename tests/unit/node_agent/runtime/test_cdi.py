@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.runtime import cdi
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import container_config_to_proto
-from argosy.objects.types import JsonObject
 
 
 def write_cdi_spec(file: Path, common: JsonObject | None = None, **devices: JsonObject) -> None:

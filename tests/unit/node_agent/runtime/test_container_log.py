@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.times import parse_rfc3339
 from argosy.node_agent.runtime import rotated_logs
 from argosy.node_agent.runtime.container_log import (
     InvalidLogOptions,
@@ -19,10 +20,9 @@ from argosy.node_agent.runtime.container_log import (
     read_log,
     tail_offset,
 )
-from argosy.objects.times import parse_rfc3339
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
+from tests.support.waiting import wait_until
 from tests.unit.log_lines import cri_log_line
-from tests.waiting import wait_until
 
 NOW = parse_rfc3339("2026-11-23T12:00:10Z")
 

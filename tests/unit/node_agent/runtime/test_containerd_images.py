@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
+from argosy._base.pb import containerd_snapshots_pb2 as snapshots_pb
+from argosy._base.pb import cri_pb2 as pb
+from argosy._wire.rpc import Code, Metadata, RpcError
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.interface import UNSUPPORTED, FilesystemMount, RuntimeFailure
-from argosy.pb import containerd_snapshots_pb2 as snapshots_pb
-from argosy.pb import cri_pb2 as pb
-from argosy.wire.rpc import Code, Metadata, RpcError
-from tests.scene import real_time, scene, virtual_time
+from tests.support.scene import real_time, scene, virtual_time
 
 SNAPSHOTTER_DIR = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs"
 SANDBOX = rt.SandboxConfig("web", "default", "uid-1", 0, "web", "/logs", "", None)

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.pb import containerd_events_pb2 as events_pb
+from argosy._base.pb import containerd_snapshots_pb2 as snapshots_pb
+from argosy._base.pb import cri_pb2 as pb
+from argosy._wire.rpc import Code, Metadata, RpcError
 from argosy.node_agent.runtime import cni_results
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.interface import TIMEOUT, RuntimeFailure
-from argosy.pb import containerd_events_pb2 as events_pb
-from argosy.pb import containerd_snapshots_pb2 as snapshots_pb
-from argosy.pb import cri_pb2 as pb
-from argosy.wire.rpc import Code, Metadata, RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 
 class FakeContainerd:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from argosy.node_agent.runtime.fake import FakeLatencies
 from argosy.node_agent.runtime.interface import SandboxConfig
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

@@ -6,7 +6,7 @@ import os
 import pytest
 
 from argosy.node_agent.runtime import cni_results, pod_link
-from tests.unit.argosy.pod_network import site
+from tests.unit.argosy._servers.pod_network import site
 
 
 @pytest.mark.root

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 
+from argosy._faults.simulation.core import virtual
 from argosy.node_agent.runtime.interface import Container, ContainerState, Sandbox
 from argosy.node_agent.runtime.relister import Relister
-from argosy.simulation.core import virtual
-from tests.scene import scene
+from tests.support.scene import scene
 
 
 class ScriptedRuntime:

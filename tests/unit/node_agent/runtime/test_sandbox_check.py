@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._faults.simulation.core import virtual
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.fake import FakeRuntime
 from argosy.node_agent.runtime.sandbox_check import PENDING_MESSAGE, SandboxCheck, SandboxCheckSettings
-from argosy.simulation.core import virtual
 
 IMAGE = "registry.k8s.io/pause:3.9"
 OCI_VERSION_FAILURE = rt.RuntimeFailure(

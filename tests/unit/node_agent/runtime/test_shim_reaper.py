@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.shim_reaper import CHECK_INTERVAL_S, CHECKS_BEFORE_KILL, reap_shims
 from argosy.node_agent.runtime.shims import Shim, ShimManager
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 
 @dataclass

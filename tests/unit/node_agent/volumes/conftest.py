@@ -1,6 +1,6 @@
 import pytest
 
-from argosy.tasks import bounded_io
+from argosy._base.tasks import bounded_io
 
 
 @pytest.fixture(autouse=True)

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.tasks import bounded_io
 from argosy.node_agent.volumes.host_path import ensure_host_path
-from argosy.tasks import bounded_io
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 
 @scene(real_time)

@@ -15,14 +15,14 @@ from unittest import mock
 
 import pytest
 
+from argosy._kube.objects import errors, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.interface import Device
 from argosy.node_agent.volumes import mounts, ownership
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.node_agent.volumes.ownership import set_volume_ownership
-from argosy.objects import errors, storage
-from argosy.objects.types import JsonObject
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.node_agent.volumes.volume_cases import SURROUNDINGS, Node, needs_root, pod_with_volume
 
 BLOCK_CONTAINER = {"name": "main", "volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]}

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.volumes.empty_dir import disk_usage_bytes
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.volumes.volume_cases import SURROUNDINGS, Node, needs_root, pod_with_volume
 
 

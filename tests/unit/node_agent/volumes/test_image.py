@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from argosy.files.mounts import mounts_below
+from argosy._base.files.mounts import mounts_below
 from argosy.node_agent.runtime.interface import FilesystemMount
 from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, pod_with_volume
 

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.hollow.nodes import build_hollow_provisioner
 from argosy.node_agent.volumes.local_path import (
     FINALIZER,
@@ -17,9 +19,7 @@ from argosy.node_agent.volumes.local_path import (
     check_supported,
     single_node_scope,
 )
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.volume.test_binder import NAMES, PVCS, PVS
 from tests.unit.control_plane.controllers.volume.test_binder import make_pvc as new_claim

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.tasks import bounded_io
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.volumes import mounts, nfs, node_volumes
-from argosy.tasks import bounded_io
 from tests.unit.node_agent.volumes.test_claim import PVC_SOURCE, add_bound_pvc, set_up_error
 from tests.unit.node_agent.volumes.volume_cases import SURROUNDINGS, Node, needs_root, pod_with_volume
 

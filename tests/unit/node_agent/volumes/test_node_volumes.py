@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from argosy.files.mounts import mounts_below
+from argosy._base.files.mounts import mounts_below
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.machine_interfaces import VolumeError
-from argosy.objects import errors as status
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, pod_with_volume
 
 

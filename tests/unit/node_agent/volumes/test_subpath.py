@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.files.mounts import mounts_below
+from argosy._base.files.mounts import mounts_below
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.volumes import atomic
 from argosy.node_agent.volumes.source import ProjectedFile

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import errors as status
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
-from argosy.objects import errors as status
-from argosy.objects.types import JsonObject
-from tests.clock import ManualClock
+from tests.support.clock import ManualClock
 from tests.unit.node_agent.node_world import make_pod
 
 SURROUNDINGS = PodRuntimeInfo(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4"}, ())

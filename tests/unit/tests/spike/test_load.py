@@ -7,7 +7,7 @@ import contextlib
 import time
 from collections.abc import AsyncIterator
 
-from tests.load import TICK_S, LoadGenerator
+from tests.support.load import TICK_S, LoadGenerator
 
 OK = b"HTTP/1.1 200 OK\r\n\r\nme\n"
 

@@ -14,13 +14,13 @@ from argosy.control_plane.autoscaler.event_driven.triggers.cron import CronTrigg
 from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger
 from argosy.deploy.images import debian as package_image
 from argosy.deploy.images.apt import AptError
-from tests.load import RequestStats
 from tests.spike import __main__ as command
 from tests.spike.chain import record_load_report
 from tests.spike.observer import summarize_state
 from tests.spike.picture import svg, text
 from tests.spike.strategies import AHEAD_S, EXAMPLES, QueueScaling, Skipped, schedule, window
 from tests.spike.timeline import COLUMNS, Latency, LoadSample, Outcome, State, Timeline, comparison
+from tests.support.load import RequestStats
 
 
 def sample_timeline() -> Timeline:

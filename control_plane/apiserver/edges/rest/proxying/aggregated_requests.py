@@ -11,6 +11,8 @@ from typing import Final
 
 from aiohttp import web
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
@@ -22,8 +24,6 @@ from argosy.control_plane.apiserver.edges.rest.proxying import forwarding
 from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_RECORD_KEY, audit_and_flow_headers
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
 
 GROUP_VERSION_SEGMENTS: Final = 3
 

@@ -12,15 +12,15 @@ from typing import Final
 from aiohttp import web
 from multidict import CIMultiDict
 
+from argosy._wire.streaming import http1
+from argosy._wire.streaming.http1 import HttpFailure
+from argosy._wire.streaming.pipe import hijack_connection, relay
+from argosy._wire.streaming.websocket import requested_upgrade
 from argosy.control_plane.apiserver.edges.streaming.request_state import (
     audit_and_flow_headers,
     audit_response_started,
 )
 from argosy.control_plane.apiserver.edges.streaming.routes import HijackedResponse
-from argosy.streaming import http1
-from argosy.streaming.http1 import HttpFailure
-from argosy.streaming.pipe import hijack_connection, relay
-from argosy.streaming.websocket import requested_upgrade
 
 HOP_BY_HOP_HEADERS: Final = frozenset(
     (

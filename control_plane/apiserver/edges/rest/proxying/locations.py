@@ -11,12 +11,12 @@ import ipaddress
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._base.host import Rng
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.edges.streaming.dial import kubelet_address
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver, service_port_name
-from argosy.host import Rng
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 ALLOWED_SCHEMES: Final = ("", "http", "https")
 DEFAULT_PORTS: Final = {"http": 80, "https": 443}

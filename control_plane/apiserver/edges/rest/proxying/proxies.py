@@ -15,6 +15,11 @@ from typing import Final
 from aiohttp import web
 from multidict import CIMultiDict
 
+from argosy._kube.objects import errors
+from argosy._wire.http import insecure_tls_context
+from argosy._wire.streaming import http1
+from argosy._wire.streaming.http1 import DialFailure, HttpFailure, Target
+from argosy._wire.streaming.websocket import requested_upgrade
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.edges.rest import bodies
 from argosy.control_plane.apiserver.edges.rest.proxying import forwarding
@@ -25,11 +30,6 @@ from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
-from argosy.objects import errors
-from argosy.streaming import http1
-from argosy.streaming.http1 import DialFailure, HttpFailure, Target
-from argosy.streaming.websocket import requested_upgrade
-from argosy.wire.http import insecure_tls_context
 
 MAX_REWRITTEN_HTML_BYTES: Final = 4 << 20
 """Pages above this size are forwarded without rewriting their links."""

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import errors, meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import Authorizer, AuthzAttributes
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import errors, meta, storage
-from argosy.objects.types import JsonObject
 
 REQUEST_SIGNER_VERB: Final = "request-serviceaccounts-podcertificate-signer"
 """The verb that lets a node use a signer which the pod does not mount, for example on behalf of a CSI driver."""

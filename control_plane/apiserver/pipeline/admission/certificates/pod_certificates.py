@@ -15,16 +15,12 @@ from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
-from argosy.base import pem
-from argosy.control_plane.apiserver.access.auth.attributes import Authorizer
-from argosy.control_plane.apiserver.pipeline.admission.certificates.parsing import parse_certificate
-from argosy.control_plane.apiserver.pipeline.admission.certificates.signers import may_act_for_signer
-from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, FieldValidationPlugin
-from argosy.host import Clock
-from argosy.kinds.auth import pod_certificate_request as rules
-from argosy.kinds.signer_rules import MIN_LIFETIME_S
-from argosy.objects import meta
-from argosy.objects.errors import (
+from argosy._base import pem
+from argosy._base.host import Clock
+from argosy._kube.kinds.auth import pod_certificate_request as rules
+from argosy._kube.kinds.signer_rules import MIN_LIFETIME_S
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import (
     FieldError,
     forbidden_field,
     invalid_value,
@@ -32,8 +28,12 @@ from argosy.objects.errors import (
     required,
     too_long,
 )
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy.control_plane.apiserver.access.auth.attributes import Authorizer
+from argosy.control_plane.apiserver.pipeline.admission.certificates.parsing import parse_certificate
+from argosy.control_plane.apiserver.pipeline.admission.certificates.signers import may_act_for_signer
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, FieldValidationPlugin
 
 MAX_REQUEST_BYTES: Final = 10 << 10
 MAX_CHAIN_BYTES: Final = 100 << 10

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from argosy._kube.kinds.auth.certificate_signing_request import GROUP
 from argosy.control_plane.apiserver.access.auth.attributes import Authorizer, AuthzAttributes
 from argosy.control_plane.apiserver.state.request import User
-from argosy.kinds.auth.certificate_signing_request import GROUP
 
 
 def may_act_for_signer(authorizer: Authorizer, user: User, verb: str, signer: str) -> bool:

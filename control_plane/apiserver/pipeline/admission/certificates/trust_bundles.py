@@ -9,7 +9,10 @@ from typing import Final
 
 from cryptography import x509
 
-from argosy.base import pem
+from argosy._base import pem
+from argosy._kube.kinds.auth.certificate_signing_request import GROUP
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import FieldError, invalid_value, too_long
 from argosy.control_plane.apiserver.access.auth.attributes import Authorizer
 from argosy.control_plane.apiserver.pipeline.admission.certificates.parsing import parse_certificate
 from argosy.control_plane.apiserver.pipeline.admission.certificates.signers import may_act_for_signer
@@ -19,9 +22,6 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
     FieldValidationPlugin,
 )
 from argosy.control_plane.apiserver.pipeline.admission.plugins.rbac_escalation import without_gc_fields
-from argosy.kinds.auth.certificate_signing_request import GROUP
-from argosy.objects import meta
-from argosy.objects.errors import FieldError, invalid_value, too_long
 
 MAX_BUNDLE_BYTES: Final = 1 << 20
 _PATH: Final = "spec.trustBundle"

@@ -8,6 +8,8 @@ from __future__ import annotations
 import base64
 from typing import TYPE_CHECKING, Final
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
 from argosy.control_plane.apiserver.pipeline.admission.certificates.signers import may_act_for_signer
@@ -16,8 +18,6 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionOperation,
     AdmissionPlugin,
 )
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from cryptography.x509 import ObjectIdentifier
@@ -104,7 +104,7 @@ def _subject(request: str, attribute: ObjectIdentifier) -> list[str]:
     """Return the values of a subject attribute, or [] for a malformed CSR, which validation reports instead."""
     from cryptography import x509
 
-    from argosy.wire import pki
+    from argosy._wire import pki
 
     try:
         subject = pki.read_subject(x509.load_pem_x509_csr(base64.b64decode(request)))

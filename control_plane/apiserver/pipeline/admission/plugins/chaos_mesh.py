@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.cel.branch_conditions import compile_condition
-from argosy.chaos_mesh import api, validation
-from argosy.chaos_mesh.workflows import nodes
-from argosy.chaos_mesh.workflows.validation import validate_conditions
+from argosy._kube.cel.branch_conditions import compile_condition
+from argosy._kube.chaos_mesh import api, validation
+from argosy._kube.chaos_mesh.workflows import nodes
+from argosy._kube.chaos_mesh.workflows.validation import validate_conditions
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 _SCHEMAS_WITHOUT: Final = {
     **dict.fromkeys(("IOChaos", "HTTPChaos"), ("1",)),

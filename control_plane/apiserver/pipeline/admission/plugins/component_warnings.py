@@ -6,10 +6,10 @@ The changes are stored anyway, because set-up scripts often tune CoreDNS or kube
 
 from __future__ import annotations
 
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 class ComponentWarnings(AdmissionPlugin):

@@ -11,7 +11,11 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.cel.string_formats import is_known_format
+from argosy._kube.cel.string_formats import is_known_format
+from argosy._kube.kinds.extensions.crd_validation import rewrite_shared_field_paths
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -27,10 +31,6 @@ from argosy.control_plane.apiserver.types import offload, whole_floats
 from argosy.control_plane.apiserver.types.schema.checks import CheckFunction, decoder_message
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry, invalid_patch_error
 from argosy.control_plane.apiserver.types.schema.structural.structure import is_plain_value
-from argosy.kinds.extensions.crd_validation import rewrite_shared_field_paths
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 JSON_SCHEMA_PROPS_TYPE: Final = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps"
 MAX_WARNINGS: Final = 20

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from argosy._kube.kinds.networking.ingress import CLASS_ANNOTATION, DEFAULT_CLASS_ANNOTATION
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds.networking.ingress import CLASS_ANNOTATION, DEFAULT_CLASS_ANNOTATION
-from argosy.objects import meta
 
 
 class DefaultIngressClass(AdmissionPlugin):

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.taints import NOT_READY, UNREACHABLE
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
-from argosy.objects.types import JsonObject
-from argosy.scheduling.taints import NOT_READY, UNREACHABLE
 
 
 class DefaultTolerations(AdmissionPlugin):

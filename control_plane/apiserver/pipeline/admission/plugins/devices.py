@@ -10,10 +10,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import versions
-from argosy.cel.environment import Environment
-from argosy.cel.error_messages import CelError
-from argosy.cel.metering import EXPRESSION_COST_LIMIT
+from argosy._base.host import Clock
+from argosy._kube import versions
+from argosy._kube.cel.environment import Environment
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.cel.metering import EXPRESSION_COST_LIMIT
+from argosy._kube.kinds.devices import resource_claim_spec
+from argosy._kube.kinds.devices.device_rules import GROUP
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth import claim_status
 from argosy.control_plane.apiserver.access.auth.attributes import attributes_for_request
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
@@ -26,13 +33,6 @@ from argosy.control_plane.apiserver.types.cel.costs.data_types import SizedType
 from argosy.control_plane.apiserver.types.cel.costs.estimator import CostEstimator
 from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
-from argosy.host import Clock
-from argosy.kinds.devices import resource_claim_spec
-from argosy.kinds.devices.device_rules import GROUP
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 MAX_EXPRESSION_BYTES: Final = 10 << 10
 ADMIN_ACCESS_LABEL: Final = "resource.kubernetes.io/admin-access"

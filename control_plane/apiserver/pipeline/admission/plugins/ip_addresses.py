@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from argosy._kube.kinds.networking import ip_address
+from argosy._kube.objects import errors, meta
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -11,8 +13,6 @@ from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_ADDRES
 from argosy.control_plane.apiserver.pipeline.allocate.services import allocation_keys
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
-from argosy.kinds.networking import ip_address
-from argosy.objects import errors, meta
 
 
 class ClusterIpProtection(AdmissionPlugin):

@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from argosy.base.well_known import LIMIT_RANGER_ANNOTATION
+from argosy._base.well_known import LIMIT_RANGER_ANNOTATION
+from argosy._kube.objects import meta, quantity
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import quota
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import meta, quantity
-from argosy.objects.types import JsonObject
-from argosy.scheduling import quota
 
 
 class LimitRanger(AdmissionPlugin):

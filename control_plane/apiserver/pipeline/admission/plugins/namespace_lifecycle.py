@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -16,8 +18,6 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 UNDELETABLE_NAMESPACES: Final = ("default", "kube-system", "kube-public")
 

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.kinds.pod.api_references import first_referenced_resource
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds.pod.api_references import first_referenced_resource
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 _CLAIM_STATUSES: Final = {
     "resourceClaimStatuses": "resource claim statuses",

@@ -9,6 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from argosy._kube.objects import load_balancer, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.taints import NOT_READY
 from argosy.control_plane.apiserver.access.auth.attributes import Authorizer
 from argosy.control_plane.apiserver.access.auth.node_authorizer import NODE_USER_PREFIX, is_node_user, node_name
 from argosy.control_plane.apiserver.pipeline.admission.certificates.node_requests import NodeCertificateRestrictions
@@ -21,9 +24,6 @@ from argosy.control_plane.apiserver.pipeline.admission.plugins.certificate_reque
 from argosy.control_plane.apiserver.pipeline.admission.plugins.node_pods import NodePodRestrictions
 from argosy.control_plane.apiserver.pipeline.admission.plugins.node_volumes import NodeVolumeRestrictions
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import load_balancer, meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.taints import NOT_READY
 
 NODE_LEASE_NAMESPACE: Final = "kube-node-lease"
 KUBELET_SIGNERS: Final = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")

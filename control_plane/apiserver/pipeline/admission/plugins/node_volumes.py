@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.api_types.quantities import equal_by_value
+from argosy._kube.api_types.quantities import equal_by_value
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
 
 _RESIZE_STATUS_FIELDS: Final = ("capacity", "conditions", "allocatedResources", "allocatedResourceStatuses")
 

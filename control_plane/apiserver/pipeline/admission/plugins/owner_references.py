@@ -7,6 +7,8 @@ lists it.
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
@@ -15,8 +17,6 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 class OwnerReferencesAdmission(AdmissionPlugin):

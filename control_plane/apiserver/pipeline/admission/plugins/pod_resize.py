@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.well_known import OS_LABEL
+from argosy._base.well_known import OS_LABEL
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources as amounts
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import resources as amounts
 
 NODE_CAPACITY_CAUSE: Final = "NodeCapacity"
 """The status cause from which clients such as the VPA learn that retrying will not help."""

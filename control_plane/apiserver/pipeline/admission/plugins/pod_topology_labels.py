@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import meta
 
 TOPOLOGY_LABELS: Final = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 

@@ -5,15 +5,15 @@ Upstream: plugin/pkg/admission/priority.
 
 from __future__ import annotations
 
+from argosy._kube.kinds.policy.priority_class import SYSTEM_CLASS_PRIORITIES
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds.policy.priority_class import SYSTEM_CLASS_PRIORITIES
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 DEFAULT_PREEMPTION_POLICY = "PreemptLowerPriority"
 

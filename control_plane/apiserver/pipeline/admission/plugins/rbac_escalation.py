@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.policy_rules import uncovered_rules
@@ -18,8 +20,6 @@ from argosy.control_plane.apiserver.access.auth.rbac import (
     RbacAuthorizer,
 )
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 _ROLES: Final = ("roles", "clusterroles")
 _BINDINGS: Final = ("rolebindings", "clusterrolebindings")

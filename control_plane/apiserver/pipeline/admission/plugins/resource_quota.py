@@ -13,6 +13,12 @@ from collections import OrderedDict
 from collections.abc import Iterable
 from typing import Final
 
+from argosy._base.host import Clock
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import quota as quotas
+from argosy._kube.scheduling.devices.quota_usage import ObjectLookups
+from argosy._kube.scheduling.quota import Usage
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -22,12 +28,6 @@ from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, RevisionConflict
-from argosy.host import Clock
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling import quota as quotas
-from argosy.scheduling.devices.quota_usage import ObjectLookups
-from argosy.scheduling.quota import Usage
 
 MAX_ATTEMPTS: Final = 64
 MAX_TRACKED_QUOTAS: Final = 1000

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from argosy.api_types.quantities import equal_by_value
+from argosy._kube.api_types.quantities import equal_by_value
+from argosy._kube.kinds import resource_lists
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds import resource_lists
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 
 class RuntimeClassAdmission(AdmissionPlugin):

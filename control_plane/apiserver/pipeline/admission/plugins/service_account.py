@@ -9,7 +9,11 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Sequence
 from typing import Final
 
-from argosy.base.booleans import TRUE_STRINGS
+from argosy._base.booleans import TRUE_STRINGS
+from argosy._base.host import Rng
+from argosy._kube.kinds.pod.api_references import get_referenced_names
+from argosy._kube.objects import generate, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -19,10 +23,6 @@ from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types import offload
-from argosy.host import Rng
-from argosy.kinds.pod.api_references import get_referenced_names
-from argosy.objects import generate, meta
-from argosy.objects.types import JsonObject
 
 TOKEN_MOUNT_PATH: Final = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105
 TOKEN_VOLUME_PREFIX: Final = "kube-api-access-"  # noqa: S105

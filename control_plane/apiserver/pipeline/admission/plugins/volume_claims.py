@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import errors, meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import errors, meta, storage
-from argosy.objects.types import JsonObject
 
 PVC_RESOURCE: Final = "persistentvolumeclaims"
 PV_RESOURCE: Final = "persistentvolumes"

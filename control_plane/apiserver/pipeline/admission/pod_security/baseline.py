@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.pod import (
     PodToCheck,
     Violation,
@@ -19,7 +20,6 @@ from argosy.control_plane.apiserver.pipeline.admission.pod_security.pod import (
     pluralize,
     security_context,
 )
-from argosy.objects.types import JsonObject
 
 ALLOWED_PROFILE_TYPES: Final = ("Localhost", "RuntimeDefault")
 APP_ARMOR_ANNOTATION_PREFIX: Final = "container.apparmor.security.beta.kubernetes.io/"

@@ -9,6 +9,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Final
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -23,8 +25,6 @@ from argosy.control_plane.apiserver.pipeline.admission.pod_security.standards im
     policy_from_labels,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 POD_TEMPLATE_PATHS: Final = {
     ("", "podtemplates"): ("template",),

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.baseline import (
     ALLOWED_PROFILE_TYPES,
     USER_NAMESPACE_SINCE_MINOR,
@@ -23,7 +24,6 @@ from argosy.control_plane.apiserver.pipeline.admission.pod_security.pod import (
     noun_with_names,
     security_context,
 )
-from argosy.objects.types import JsonObject
 
 ALLOWED_VOLUME_TYPES: Final = frozenset(
     {

@@ -9,11 +9,11 @@ from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects.errors import FieldError, invalid_value
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.pod_security import baseline, restricted
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.pod import PodToCheck, Violation
-from argosy.objects.errors import FieldError, invalid_value
-from argosy.objects.types import JsonObject
 
 POD_SECURITY_LABEL_PREFIX: Final = "pod-security.kubernetes.io/"
 LATEST_MINOR: Final = 1 << 30

@@ -7,8 +7,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.cel.budget import BudgetExhausted, count_values
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.budget import BudgetExhausted, count_values
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.kinds.admission.mutating_admission_policy import MUTATING_POLICIES_PLURAL
+from argosy._kube.kinds.admission.mutating_admission_policy_binding import MUTATING_BINDINGS_PLURAL
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_evaluation import PolicyEvaluation
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin import (
@@ -23,11 +28,6 @@ from argosy.control_plane.apiserver.types.managed_fields.walk import child_type
 from argosy.control_plane.apiserver.types.patch import json_patch
 from argosy.control_plane.apiserver.types.patch.errors import failure_reason
 from argosy.control_plane.apiserver.types.schema.types import SchemaType, TypeKind
-from argosy.kinds.admission.mutating_admission_policy import MUTATING_POLICIES_PLURAL
-from argosy.kinds.admission.mutating_admission_policy_binding import MUTATING_BINDINGS_PLURAL
-from argosy.objects import errors, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 
 class MutatingPolicyAdmission(PolicyPlugin):

@@ -6,11 +6,11 @@ Rules and messages follow CollectParams in k8s.io/apiserver
 
 from __future__ import annotations
 
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.webhooks.versioned_objects import convert_to_version
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
 
 
 class PolicyConfigError(Exception):

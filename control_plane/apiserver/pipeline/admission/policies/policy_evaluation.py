@@ -11,15 +11,15 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from argosy.cel import error_messages
-from argosy.cel.budget import EVALUATION_BASE_COST, BudgetExhausted, CostBudget
-from argosy.cel.environment import BoundVariables
-from argosy.cel.error_messages import CelError
-from argosy.cel.metering import MATCH_CONDITIONS_COST_BUDGET, POLICY_COST_BUDGET, CostTracker
+from argosy._kube.cel import error_messages
+from argosy._kube.cel.budget import EVALUATION_BASE_COST, BudgetExhausted, CostBudget
+from argosy._kube.cel.environment import BoundVariables
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.cel.metering import MATCH_CONDITIONS_COST_BUDGET, POLICY_COST_BUDGET, CostTracker
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler, referenced_variables
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import all_conditions_match, evaluation_error
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import AdmissionPolicy
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,8 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any
 
-from argosy import logs
+from argosy._base import logs
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler, namespace_object
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import build_cel_variables
@@ -22,7 +23,6 @@ from argosy.control_plane.apiserver.pipeline.admission.webhooks.versioned_object
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.objects.types import JsonObject
 
 log = logs.get("apiserver.pipeline.admission.policies.policy_plugin")
 

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from argosy._kube.kinds.admission.admission_rules import GROUP
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission import matching
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.pipeline.admission.webhooks.hooks import EXEMPT_RESOURCES
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
-from argosy.kinds.admission.admission_rules import GROUP
-from argosy.objects import meta, selectors
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,19 @@ import contextlib
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.kinds.admission import mutating_admission_policy as mutating
+from argosy._kube.kinds.admission import mutating_admission_policy_binding as mutating_binding
+from argosy._kube.kinds.admission import policy_rules
+from argosy._kube.kinds.admission.admission_rules import GROUP
+from argosy._kube.kinds.admission.validating_admission_policy import (
+    MAX_AUDIT_EXPRESSION_BYTES,
+    VALIDATING_POLICIES_PLURAL,
+)
+from argosy._kube.kinds.admission.validating_admission_policy_binding import VALIDATING_BINDINGS_PLURAL
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
@@ -34,15 +46,6 @@ from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source im
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.types.cel import patch_types
-from argosy.kinds.admission import mutating_admission_policy as mutating
-from argosy.kinds.admission import mutating_admission_policy_binding as mutating_binding
-from argosy.kinds.admission import policy_rules
-from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.validating_admission_policy import MAX_AUDIT_EXPRESSION_BYTES, VALIDATING_POLICIES_PLURAL
-from argosy.kinds.admission.validating_admission_policy_binding import VALIDATING_BINDINGS_PLURAL
-from argosy.objects import errors, meta
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 NO_AUDIT_LOG_WARNING: Final = "audit logging is not enabled on this API server, so nothing will be recorded"
 """The warning for when the API server runs without `--audit-policy-file` and `--audit-log-path`."""

@@ -10,7 +10,8 @@ from collections.abc import Callable
 from itertools import product
 from typing import Final
 
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.expressions import CelTypeChecker
 from argosy.control_plane.apiserver.pipeline.admission.policies.params import format_param_kind, resolve_param_kind
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import policy_variables
@@ -22,7 +23,6 @@ from argosy.control_plane.apiserver.types.schema.structural.compiled import (
     CustomResourceSchema,
 )
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
-from argosy.objects.types import JsonObject
 
 MAX_TYPES_CHECKED: Final = 10
 

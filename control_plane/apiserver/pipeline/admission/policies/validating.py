@@ -10,9 +10,14 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.cel.budget import count_values
-from argosy.cel.environment import BoundVariables
-from argosy.cel.error_messages import CelError
+from argosy._kube.cel.budget import count_values
+from argosy._kube.cel.environment import BoundVariables
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
+from argosy._kube.kinds.admission.validating_admission_policy_binding import VALIDATING_BINDINGS_PLURAL
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
@@ -28,11 +33,6 @@ from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin im
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
-from argosy.kinds.admission.validating_admission_policy_binding import VALIDATING_BINDINGS_PLURAL
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 STATUS_CODES_BY_REASON: Final = {"Forbidden": 403, "RequestEntityTooLarge": 413}
 VALIDATION_FAILURE_ANNOTATION: Final = "validation.policy.admission.k8s.io/validation_failure"

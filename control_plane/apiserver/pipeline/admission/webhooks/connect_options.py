@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
 from argosy.control_plane.apiserver.types.schema.schemas import strict_decoding_message
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
 
 _STREAMS: Final = {"container": "string", "stderr": "bool", "stdin": "bool", "stdout": "bool", "tty": "bool"}
 _FIELDS_BY_KIND: Final = {

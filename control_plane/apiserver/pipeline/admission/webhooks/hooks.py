@@ -10,13 +10,13 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.kinds.admission.admission_rules import GROUP
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission import matching
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
-from argosy.kinds.admission.admission_rules import GROUP
-from argosy.objects import meta, selectors
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
 
 EXEMPT_RESOURCES: Final = (
     "mutatingwebhookconfigurations",

@@ -13,8 +13,14 @@ from typing import Final
 
 import orjson
 
-from argosy import logs
-from argosy.cel.error_messages import CelError
+from argosy._base import logs
+from argosy._base.host import Rng
+from argosy._base.tasks import background
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.kinds.admission.webhook_configuration import MUTATING_WEBHOOKS_PLURAL, VALIDATING_WEBHOOKS_PLURAL
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
@@ -33,12 +39,6 @@ from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types.patch.errors import failure_reason
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.host import Rng
-from argosy.kinds.admission.webhook_configuration import MUTATING_WEBHOOKS_PLURAL, VALIDATING_WEBHOOKS_PLURAL
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.tasks import background
 
 DRY_RUN_SAFE_SIDE_EFFECTS: Final = ("None", "NoneOnDryRun")
 MUTATION_ANNOTATION_PREFIX: Final = "mutation.webhook.admission.k8s.io/"

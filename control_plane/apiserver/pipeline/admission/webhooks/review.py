@@ -14,15 +14,15 @@ from typing import Any, Final
 
 import orjson
 
+from argosy._kube.kinds.admission.webhook_configuration import REVIEW_VERSIONS
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.types.patch.errors import failure_reason
 from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
-from argosy.kinds.admission.webhook_configuration import REVIEW_VERSIONS
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 
 MAX_WARNINGS: Final = 100
 _OPTIONS: Final = {

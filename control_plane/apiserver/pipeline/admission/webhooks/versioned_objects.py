@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.admission.webhooks.connect_options import replace_options
 from argosy.control_plane.apiserver.state.resources import ServedResource
@@ -12,8 +14,6 @@ from argosy.control_plane.apiserver.types.patch import json_patch
 from argosy.control_plane.apiserver.types.schema.replicas import build_scale, set_replicas
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry, strict_decoding_message
 from argosy.control_plane.apiserver.types.schema.types import SchemaType
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
 
 SERVER_MANAGED_METADATA: Final = (
     "uid",

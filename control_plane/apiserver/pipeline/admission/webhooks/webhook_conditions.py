@@ -7,9 +7,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.cel.budget import BudgetExhausted
-from argosy.cel.error_messages import CelError
-from argosy.cel.metering import MATCH_CONDITIONS_COST_BUDGET, CostTracker
+from argosy._kube.cel.budget import BudgetExhausted
+from argosy._kube.cel.error_messages import CelError
+from argosy._kube.cel.metering import MATCH_CONDITIONS_COST_BUDGET, CostTracker
+from argosy._kube.kinds.admission.admission_rules import GROUP
+from argosy._kube.kinds.admission.webhook_configuration import MUTATING_WEBHOOKS_PLURAL, VALIDATING_WEBHOOKS_PLURAL
+from argosy._kube.objects import errors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -21,10 +25,6 @@ from argosy.control_plane.apiserver.pipeline.admission.match_conditions import (
     build_cel_variables,
     evaluation_error,
 )
-from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.webhook_configuration import MUTATING_WEBHOOKS_PLURAL, VALIDATING_WEBHOOKS_PLURAL
-from argosy.objects import errors
-from argosy.objects.types import JsonObject
 
 
 def webhook_conditions_match(

@@ -11,9 +11,9 @@ import binascii
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy import yaml_io
-from argosy.objects import durations
-from argosy.objects.errors import FieldError, invalid_value, required
+from argosy._base import yaml_io
+from argosy._kube.objects import durations
+from argosy._kube.objects.errors import FieldError, invalid_value, required
 
 PROVIDER_TYPES: Final = ("kms", "aesgcm", "aescbc", "secretbox", "identity")
 AES_KEY_SIZES_BYTES: Final = (16, 24, 32)

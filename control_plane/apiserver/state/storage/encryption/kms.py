@@ -13,7 +13,10 @@ from collections import OrderedDict
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
+from argosy._base import logs
+from argosy._base.host import Host
+from argosy._base.pb import kms_pb2 as pb
+from argosy._wire.rpc import Channel, RpcError
 from argosy.control_plane.apiserver.state.storage.encryption.configuration import KmsSettings
 from argosy.control_plane.apiserver.state.storage.encryption.providers import (
     NONCE_BYTES,
@@ -22,9 +25,6 @@ from argosy.control_plane.apiserver.state.storage.encryption.providers import (
     gcm_decrypt,
     gcm_encrypt,
 )
-from argosy.host import Host
-from argosy.pb import kms_pb2 as pb
-from argosy.wire.rpc import Channel, RpcError
 
 log = logs.get("apiserver.state.storage.encryption.kms")
 

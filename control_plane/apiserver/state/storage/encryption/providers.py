@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, Protocol
 
-from argosy.host import Rng
+from argosy._base.host import Rng
 
 ENCRYPTED_PREFIX: Final = b"k8s:enc:"
 NONCE_BYTES: Final = 12

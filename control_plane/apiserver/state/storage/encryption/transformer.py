@@ -13,7 +13,9 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs, yaml_io
+from argosy._base import logs, yaml_io
+from argosy._base.host import Host
+from argosy._wire.rpc import Network
 from argosy.control_plane.apiserver.state.storage.encryption import configuration
 from argosy.control_plane.apiserver.state.storage.encryption.configuration import (
     EncryptionRule,
@@ -28,11 +30,9 @@ from argosy.control_plane.apiserver.state.storage.encryption.providers import (
     EncryptionProvider,
     IdentityProvider,
 )
-from argosy.host import Host
-from argosy.wire.rpc import Network
 
 if TYPE_CHECKING:
-    from argosy.daemon.exposition import MetricLines
+    from argosy._wire.metrics.exposition import MetricLines
 
 log = logs.get("apiserver.state.storage.encryption.transformer")
 
@@ -254,7 +254,7 @@ class EncryptionTransformer:
 
     def metric_families(self) -> Iterator[MetricLines]:
         """Yield the reload metrics, named as in k8s.io/apiserver `pkg/server/options/encryptionconfig/metrics`."""
-        from argosy.daemon.exposition import render_family
+        from argosy._wire.metrics.exposition import render_family
 
         if self._text is None:
             return

@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.cel.schema_types import escape_property_name
 from argosy.control_plane.apiserver.types.schema.structural.structure import META_FIELDS, SchemaNode
-from argosy.objects.types import JsonObject
 
 MAX_REQUEST_BYTES: Final = 3 << 20
 """The request size that upstream assumes in estimates, regardless of the server's actual limit."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from argosy._base.pb import checked_pb2 as pb
 from argosy.control_plane.apiserver.types.cel.costs.calls import LIST_CREATION_COST, Operand, estimate_call_cost
 from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import (
     MAX_UINT64,
@@ -21,7 +22,6 @@ from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import (
 )
 from argosy.control_plane.apiserver.types.cel.costs.data_types import DYN_TYPE, SizedType
 from argosy.control_plane.apiserver.types.cel.costs.value_paths import ValuePath
-from argosy.pb import checked_pb2 as pb
 
 _NEW_MAP: Final = exact_range(30)
 _NEW_MESSAGE: Final = exact_range(40)

@@ -10,13 +10,13 @@ from typing import Any, Final
 
 import orjson
 
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects.errors import CauseType, FieldError, shorten
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema.checks import CheckFunction, DecodeProblem, DecodeProblems
 from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema, SchemaRegistry
 from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, type_graph
 from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
-from argosy.kinds.kind import Kind
-from argosy.objects.errors import CauseType, FieldError, shorten
-from argosy.objects.types import JsonObject
 
 OBJECT_META_DEFINITION: Final = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 

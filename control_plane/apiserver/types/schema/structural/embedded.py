@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
+from argosy._kube.kinds.kind import Kind
+from argosy._kube.objects import errors, names
+from argosy._kube.objects.errors import FieldError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema import metadata
 from argosy.control_plane.apiserver.types.schema.checks import MAX_UNKNOWN_FIELDS, CheckFunction, decoder_message
 from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_PATH_CHARS, SchemaNode, child_path
-from argosy.kinds.kind import Kind
-from argosy.objects import errors, names
-from argosy.objects.errors import FieldError
-from argosy.objects.types import JsonObject
 
 METADATA_FIELDS: Final = frozenset(
     (

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
+from argosy._kube.objects.types import JsonObject
 
 LIST_TYPE_EXTENSION = "x-kubernetes-list-type"
 MAP_KEYS_EXTENSION = "x-kubernetes-list-map-keys"

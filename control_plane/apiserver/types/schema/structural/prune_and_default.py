@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema.checks import MAX_UNKNOWN_FIELDS
 from argosy.control_plane.apiserver.types.schema.structural import embedded
 from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED_FIELDS, SchemaNode, child_path
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 MAX_BUFFERED_PATHS: Final = 10 * MAX_UNKNOWN_FIELDS
 """The limit on unknown field paths held in memory. Only the first `MAX_UNKNOWN_FIELDS` in sorted order are

@@ -10,9 +10,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types import whole_floats
-from argosy.objects.types import JsonObject
 
 MAX_DEPTH: Final = 100
 META_FIELDS: Final = ("apiVersion", "kind", "metadata")

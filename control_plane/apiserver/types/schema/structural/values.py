@@ -14,9 +14,13 @@ from typing import Any, Final
 
 import orjson
 
-from argosy import versions
-from argosy.cel import string_formats
-from argosy.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy._kube import versions
+from argosy._kube.cel import string_formats
+from argosy._kube.cel.patterns import Pattern, PatternError, compile_pattern
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import CauseType, FieldError
+from argosy._kube.objects.merge_patch import is_json_equal
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types import whole_floats
 from argosy.control_plane.apiserver.types.schema.go_scalars import INT32_RANGE, INT64_RANGE
 from argosy.control_plane.apiserver.types.schema.structural.structure import (
@@ -26,10 +30,6 @@ from argosy.control_plane.apiserver.types.schema.structural.structure import (
     index_by_map_key,
     list_map_key,
 )
-from argosy.objects import errors
-from argosy.objects.errors import CauseType, FieldError
-from argosy.objects.merge_patch import is_json_equal
-from argosy.objects.types import JsonObject
 
 MISSING: Final = object()
 MAX_ERRORS: Final = 200

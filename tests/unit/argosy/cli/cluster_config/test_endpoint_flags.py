@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.cli.cluster_config import endpoint_flags
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from argosy import versions
+from argosy._kube import versions
+from argosy._servers.daemon import flags
 from argosy.cli.cluster_config import changes, version_flags
 from argosy.cli.cluster_config.up_options import UpOptions
 from argosy.control_plane.scheduler.config import Config
-from argosy.daemon import flags
 from argosy.deploy.join import cluster_info
 from argosy.deploy.spec.cluster import ClusterConfig, parse_config
 from tests.stored import read_config

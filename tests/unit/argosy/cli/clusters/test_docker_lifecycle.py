@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from argosy.cli.clusters import docker_lifecycle
-from argosy.deploy.chaos.components import LocalCluster
+from argosy.deploy.faults.components import LocalCluster
 from argosy.deploy.spec.cluster import CONTROL_PLANE_LABEL, ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping

@@ -10,7 +10,7 @@ import sys
 import pytest
 import typer.main
 
-from argosy.base.well_known import KUBECONFIG_ENV_VAR
+from argosy._base.well_known import KUBECONFIG_ENV_VAR
 from argosy.cli.app import build_app
 from argosy.cli.clusters.kind_commands import suggest_equivalent
 from tests.root import ROOT

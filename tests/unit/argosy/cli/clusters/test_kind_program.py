@@ -9,11 +9,11 @@ from unittest import mock
 
 import pytest
 
-from argosy import yaml_io
-from argosy.base.errors import UserError
+from argosy._base import yaml_io
+from argosy._base.config_file import documents
+from argosy._base.errors import UserError
 from argosy.cli.clusters import kind_program
 from argosy.cli.machines.kind_shim import kind_shim
-from argosy.config_file import documents
 from argosy.deploy.config import node_image
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs

@@ -2,9 +2,9 @@
 
 from types import SimpleNamespace
 
-from argosy.chaos_mesh.api import EXPERIMENT_LABEL
+from argosy._kube.chaos_mesh.api import EXPERIMENT_LABEL
 from argosy.cli.clusters import stop
-from argosy.deploy.chaos.fault_objects import FaultObjects
+from argosy.deploy.faults.fault_objects import FaultObjects
 
 
 def test_only_the_faults_of_experiments_outlast_a_stop(monkeypatch):

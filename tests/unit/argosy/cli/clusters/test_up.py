@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from argosy import versions
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
+from argosy._kube import versions
 from argosy.cli.app import build_app
 from argosy.cli.cluster_config.up_options import UpOptions
 from argosy.cli.clusters import up as up_command
@@ -29,7 +29,7 @@ from argosy.deploy.network import machine_network
 from argosy.deploy.spec import cluster, external_etcd
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import CLUSTER_CIDR, WIDE_CLUSTER_CIDR
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 pytestmark = pytest.mark.usefixtures("private_cluster_directories")
 

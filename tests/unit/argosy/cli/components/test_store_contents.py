@@ -8,14 +8,14 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._wire.memory import MemoryNetwork
 from argosy.cli.components.store_contents import get, keys, members, watch
 from argosy.deploy.lifecycle.store import store_reader
 from argosy.deploy.lifecycle.store.store_reader import EtcdReader, EtcdReadError
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.state.machine import CommandKind
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
 
 Captured = pytest.CaptureFixture[str]
 POD = {"metadata": {"name": "a", "managedFields": []}, "spec": {}, "status": {"phase": "Pending"}}

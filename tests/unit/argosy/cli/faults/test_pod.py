@@ -7,11 +7,11 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
+from argosy._kube.kinds.chaos.pod_fault import default, validate
+from argosy._kube.objects.chaos import pod_faults
 from argosy.chaos import FaultError, PodChaos
 from argosy.cli.faults import pod, target
-from argosy.deploy.chaos.api_fault_options import build_api_fault
-from argosy.kinds.chaos.pod_fault import default, validate
-from argosy.objects.chaos import pod_faults
+from argosy.deploy.faults.api_fault_options import build_api_fault
 
 
 class DryRun:

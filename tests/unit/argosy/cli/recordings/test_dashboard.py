@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy._diagnosis.recording import file
 from argosy.cli.app import build_app
 from argosy.cli.recordings.dashboard import _open_browser
-from argosy.recording import file
 from tests.page.recordings import RecordingBuilder
 
 

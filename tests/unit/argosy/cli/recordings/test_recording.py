@@ -14,11 +14,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from typer.testing import CliRunner
 
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies
+from argosy._diagnosis.recording import file
+from argosy._diagnosis.recording.file_format import RecordingError, RecordingLine
+from argosy._kube.objects.times import rfc3339
 from argosy.cli.app import build_app
-from argosy.objects.times import rfc3339
-from argosy.recording import file
-from argosy.recording.file_format import RecordingError, RecordingLine
 from tests.unit.control_plane.apiserver import crd_cases
 
 START = 1_800_000_000.0

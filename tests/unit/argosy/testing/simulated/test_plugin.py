@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 
-from tests.soak import SOAKING
+from tests.support.soak import SOAKING
 
 pytest_plugins = ["pytester"]
 

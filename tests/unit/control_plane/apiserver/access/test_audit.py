@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
-from argosy.host import RealClock
-from argosy.objects.durations import parse_go_duration
-from argosy.objects.errors import ApiError
-from argosy.sdk.results import EventType
+from argosy._base.host import RealClock
+from argosy._kube.objects.durations import parse_go_duration
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.results import EventType
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 from tests.unit.control_plane.apiserver.audit_cases import (
     LATENCY_PREFIX,

@@ -11,6 +11,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._faults.simulation.core import virtual
+from argosy._kube.kinds.flowcontrol import flow_defaults
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.flow import control as flow_control
 from argosy.control_plane.apiserver.access.flow.control import MAX_QUEUE_WAIT_S, FlowControl
@@ -19,11 +23,7 @@ from argosy.control_plane.apiserver.access.flow.priority_level import Flow, shuf
 from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds.flowcontrol import flow_defaults
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.simulation.core import virtual
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.characters import ANY_CHARACTER
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 

@@ -8,7 +8,7 @@ from argosy.control_plane.apiserver.access.flow.list_cost import estimate_seats
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.request import ListOptions, User
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 
 

@@ -4,14 +4,14 @@ import asyncio
 from datetime import UTC, datetime
 from types import SimpleNamespace
 
+from argosy._base.host import real_host
+from argosy._wire.pki import CertificateAuthority
 from argosy.control_plane.apiserver.access.auth import x509
 from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
-from argosy.host import real_host
-from argosy.wire.pki import CertificateAuthority
-from tests.scene import scene
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 from tests.unit.control_plane.apiserver.metric_cases import metric_samples
-from tests.waiting import wait_until
 
 
 def test_duration_histogram_buckets_are_cumulative():

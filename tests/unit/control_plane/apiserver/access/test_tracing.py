@@ -2,10 +2,10 @@
 
 import pytest
 
-from argosy.base import optional_dependencies
+from argosy._base import optional_dependencies
+from argosy._kube.objects.errors import ApiError
+from argosy._servers.daemon import span_export
 from argosy.control_plane.apiserver.access.tracing import span_name
-from argosy.daemon import span_export
-from argosy.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.audit_cases import AuditLog
 from tests.unit.control_plane.apiserver.webhook_cases import install_webhooks, make_webhook
 from tests.unit.trace_collector import Collector, attributes

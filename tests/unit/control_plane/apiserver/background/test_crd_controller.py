@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from argosy.cel.environment import Environment
-from tests.scene import scene
+from argosy._kube.cel.environment import Environment
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     condition,
@@ -15,7 +16,6 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     schema,
     version,
 )
-from tests.waiting import wait_until
 
 
 @scene("with_api")

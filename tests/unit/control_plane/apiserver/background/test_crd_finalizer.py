@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from tests.scene import scene
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     condition,
@@ -12,7 +13,6 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     establish_crd,
     make_crd,
 )
-from tests.waiting import wait_until
 
 
 @scene("with_api")

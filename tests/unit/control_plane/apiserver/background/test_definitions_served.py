@@ -5,14 +5,15 @@ from __future__ import annotations
 import asyncio
 import json
 
-from argosy.client import Client
+from argosy._sdk.client import Client
+from argosy._sdk.discovery import discover
+from argosy._sdk.resource import PatchType
+from argosy._wire.rpc import Tls
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.types.protobuf import encode
-from argosy.discovery import discover
-from argosy.sdk.resource import PatchType
-from argosy.wire.rpc import Tls
-from tests.scene import scene
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     crd_client,
@@ -22,7 +23,6 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     make_crd,
     version,
 )
-from tests.waiting import wait_until
 
 ROOT = "/apis/stable.example.com"
 CRON_TABS_PATH = f"{ROOT}/v1/namespaces/default/crontabs"

@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._diagnosis.recording import control_socket, follower, recording_dir
+from argosy._diagnosis.recording.credentials import REDACTED
+from argosy._diagnosis.recording.file_format import RecordingLine
+from argosy._diagnosis.recording.history import History
+from argosy._wire.rpc import Tls
 from argosy.control_plane.apiserver.server import ApiServer
-from argosy.recording import control_socket, follower, recording_dir
-from argosy.recording.credentials import REDACTED
-from argosy.recording.file_format import RecordingLine
-from argosy.recording.history import History
-from argosy.wire.rpc import Tls
 from tests.unit.control_plane.apiserver import crd_cases
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, client_with_rules, config_map
 from tests.unit.control_plane.apiserver.conftest import RunningApiServer, run_api_server

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.bootstrap.identity_lease import IdentityLease
 from argosy.control_plane.apiserver.state.identity import server_id
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 
 
 @scene("with_api")

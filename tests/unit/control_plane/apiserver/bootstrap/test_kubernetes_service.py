@@ -7,13 +7,13 @@ from collections.abc import AsyncIterator
 from types import SimpleNamespace
 from typing import Any
 
+from argosy._base.host import Host, SeededRng
+from argosy._faults.simulation.core.disk import SimDisk
+from argosy._faults.simulation.core.virtual import VirtualClock
 from argosy.control_plane.apiserver.bootstrap.kubernetes_service import EndpointReconciler
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.storage.store import StoredValue
-from argosy.host import Host, SeededRng
-from argosy.simulation.core.disk import SimDisk
-from argosy.simulation.core.virtual import VirtualClock
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.control_plane.apiserver.api_cases import services_client
 
 ONE, TWO = "10.77.2.1", "10.77.2.2"

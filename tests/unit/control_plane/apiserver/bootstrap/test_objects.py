@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.objects import meta, storage
-from tests.scene import scene
+from argosy._kube.objects import meta, storage
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import make_pvc
 
 

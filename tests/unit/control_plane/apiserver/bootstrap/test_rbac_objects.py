@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.control_plane.apiserver.bootstrap import rbac_objects
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, bind_role
 
 

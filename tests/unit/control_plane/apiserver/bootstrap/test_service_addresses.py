@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from argosy.control_plane.apiserver.bootstrap import service_addresses
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import service, services_client
 
 

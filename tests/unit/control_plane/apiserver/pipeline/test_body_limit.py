@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.client import api_error
+from argosy._sdk.client import api_error
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.http2.server import Http2Server
+from argosy._wire.rpc import RpcError
 from argosy.control_plane.apiserver.edges.rpc import api as grpc_api
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.http2.server import Http2Server
-from argosy.wire.rpc import RpcError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, assert_rejected, config_map
 
 JSON = {"Content-Type": "application/json"}

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from argosy.pb import api_pb2 as pb
-from argosy.wire.rpc import Code, RpcError, Tls
-from tests.scene import scene
+from argosy._base.pb import api_pb2 as pb
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.rpc import Code, RpcError, Tls
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, RBAC, assert_rejected, make_object, pod
 from tests.unit.control_plane.apiserver.conftest import API_ADDRESS
 

@@ -1,6 +1,6 @@
 """Test that the whole pipeline responds as kube-apiserver does, in cases that `tests.peers.writes` has found."""
 
-from tests.scene import scene
+from tests.support.scene import scene
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 CAPACITIES = "/apis/storage.k8s.io/v1/namespaces/default/csistoragecapacities"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.merge_patch import without_nulls
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.merge_patch import without_nulls
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 
 LABEL = "e2e"
 

@@ -7,10 +7,10 @@ import base64
 
 import pytest
 
+from argosy._base.host import RealClock, SeededRng
 from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient, WebhookError, webhook_url
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
-from argosy.host import RealClock, SeededRng
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.https_server import (
     WEBHOOK_HOST,
     LoopbackHttp,

@@ -6,6 +6,11 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 
+from argosy._base.host import Host, SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Call, Methods
 from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
@@ -13,11 +18,6 @@ from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.state.machine import CommandKind
-from argosy.host import Host, SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Methods
 
 PREFIX = "/registry/configmaps/"
 RANGE = "/etcdserverpb.KV/Range"

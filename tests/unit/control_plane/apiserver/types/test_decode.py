@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.types.decode import request_body as bodies
 from argosy.control_plane.apiserver.types.decode.json_errors import find_syntax_error
 from argosy.control_plane.apiserver.types.decode.request_body import decode_body, parse_json
-from argosy.objects.errors import ApiError
 from tests.unit.characters import ANY_CHARACTER
 
 

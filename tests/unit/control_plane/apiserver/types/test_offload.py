@@ -11,7 +11,7 @@ import pytest
 
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 
 def submit_work(caller, work, size=offload.LONG_JOB_MIN_BYTES):

@@ -15,6 +15,7 @@ from typing import Any
 import orjson
 import pytest
 
+from argosy._kube.kinds import BUILTIN_KINDS
 from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF_CONTENT_TYPE, BuiltinOpenApi, field_values
 from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON, V2_PROTOBUF, OpenApiFormat
 from argosy.control_plane.apiserver.types.openapi.operations import (
@@ -23,7 +24,6 @@ from argosy.control_plane.apiserver.types.openapi.operations import (
     served_group_versions,
 )
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog
-from argosy.kinds import BUILTIN_KINDS
 from tests.unit.control_plane.apiserver.openapi_cases import content, documents_of
 
 CATALOG = DefinitionCatalog.load(BUILTIN_KINDS)

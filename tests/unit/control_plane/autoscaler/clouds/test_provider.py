@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 from werkzeug import Response
 
+from argosy._servers.lookup import instance_metadata
+from argosy._wire.http import StreamHttpClient
 from argosy.control_plane.autoscaler.nodes.provider import InstanceErrorClass, InstanceState, ProviderError
-from argosy.lookup import instance_metadata
-from argosy.wire.http import StreamHttpClient
 from tests.clouds.gce import ZONE, Gce
 from tests.clouds.loopback import serve_on_loopback
 from tests.clouds.scaler import Scaler

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import real_host
 from argosy.control_plane.autoscaler.clouds import settings
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.host import real_host
 
 GOOD = {"aws": "region: eu-west-1", "gce": "project: shop-1", "azure": "subscriptionId: 01\nresourceGroup: shop"}
 

@@ -10,7 +10,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from tests.clouds.simulation.run import run_seed
-from tests.soak import choose_seeds
+from tests.support.soak import choose_seeds
 
 PACKAGE = "argosy.control_plane.autoscaler."
 _scale = NodeAutoscaler._scale

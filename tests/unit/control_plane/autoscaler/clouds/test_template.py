@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._servers.lookup.instance_metadata import InstancePlacement
 from argosy.control_plane.autoscaler.clouds.template import (
     TAG_PREFIX,
     Hardware,
@@ -12,7 +13,6 @@ from argosy.control_plane.autoscaler.clouds.template import (
     parse_template_tags,
 )
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
-from argosy.lookup.instance_metadata import InstancePlacement
 
 
 def template_from_tags(tags: dict[str, str]) -> NodeTemplate:

@@ -4,13 +4,13 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, run_controllers
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven.keda_admission import KedaAdmission
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController
-from argosy.controller import Context, run_controllers
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import CPU, REDIS, scaled_object
 from tests.unit.control_plane.controllers.world import World, deployment, run
 

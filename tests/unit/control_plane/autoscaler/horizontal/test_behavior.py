@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.horizontal.behavior import (
     SCALE_DOWN,
     SCALE_UP,
@@ -15,7 +16,6 @@ from argosy.control_plane.autoscaler.horizontal.behavior import (
     get_tolerances,
     normalize_replicas,
 )
-from argosy.objects.types import JsonObject
 
 DEFAULTS = BehaviorDefaults()
 

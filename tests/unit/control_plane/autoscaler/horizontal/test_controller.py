@@ -5,15 +5,15 @@ from typing import Any, ClassVar
 
 import pytest
 
+from argosy._kube.objects import conditions, errors, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, run_controllers
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, PodMetric
-from argosy.controller import Context, run_controllers
-from argosy.objects import conditions, errors, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, deployment, run
 
 

@@ -8,12 +8,12 @@ from typing import Any, cast
 
 import pytest
 
-from argosy.client import Client
+from argosy._base.host import Clock
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, PodMetric
-from argosy.host import Clock
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 NOW_S = 1_800_000_000.0
 FRESH, OLD = rfc3339(NOW_S - 10), rfc3339(NOW_S - 400)

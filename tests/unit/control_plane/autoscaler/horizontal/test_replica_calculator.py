@@ -6,6 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
     CalculationError,
     PodMetric,
@@ -16,8 +18,6 @@ from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
     replicas_for_value,
     replicas_for_value_per_pod,
 )
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 NOW = 1_700_000_000.0
 TOLERANCES = Tolerances()

@@ -1,9 +1,9 @@
 """Tests that an HPA's cached selection of pods follows changes to pods and to other HPAs."""
 
+from argosy._kube.objects import meta
+from argosy._sdk.controllers.informer import InformerFactory
 from argosy.control_plane.autoscaler.horizontal.selections import PodSelections
-from argosy.informer import InformerFactory
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
 

@@ -1,9 +1,9 @@
 """Tests for tracking upcoming nodes, nodes being removed, and the limit on unready nodes."""
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, is_cluster_healthy
 from argosy.control_plane.autoscaler.nodes.down import scale_down
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceState, ProviderSnapshot
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS, group, node
 
 

@@ -5,7 +5,7 @@ import yaml
 
 from argosy.control_plane.autoscaler.nodes.provider import InstanceErrorClass
 from argosy.control_plane.autoscaler.nodes.taints import DELETION_CANDIDATE_TAINT, TO_BE_DELETED_TAINT
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, pod, run
 
 pytest.importorskip("numpy")

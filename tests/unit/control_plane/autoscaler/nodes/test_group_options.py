@@ -1,7 +1,7 @@
 """Tests that a provider's per-group options override the flags."""
 
 from argosy.control_plane.autoscaler.nodes.provider import InstanceErrorClass, NodeGroup, validate_group
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, run, with_options
 
 

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
+from argosy._base.pb import externalgrpc_pb2 as pb
+from argosy._wire.rpc import Call, RpcError
 from argosy.control_plane.autoscaler.nodes.down.drain import SAFE_TO_EVICT_ANNOTATION
 from argosy.control_plane.autoscaler.nodes.externalgrpc import messages, service
 from argosy.control_plane.autoscaler.nodes.guard import ClusterReader, DeletionGuard
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
 from argosy.control_plane.autoscaler.nodes.provider import InstanceErrorClass
-from argosy.pb import externalgrpc_pb2 as pb
-from argosy.wire.rpc import Call, RpcError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS, NodesWorld, group, node, run, with_options
 
 DISCOVERED = replace(group("small"), is_discovered=True)

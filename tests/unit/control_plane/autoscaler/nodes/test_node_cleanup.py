@@ -4,7 +4,7 @@ from dataclasses import replace
 from unittest.mock import AsyncMock
 
 from argosy.control_plane.autoscaler.nodes.provider import InstanceErrorClass, ProviderError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, run
 
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from argosy._kube.objects import snapshots
 from argosy.control_plane.autoscaler.nodes.node_data import find_kept_data, list_node_volumes
 from argosy.control_plane.autoscaler.nodes.provider import Instance
-from argosy.objects import snapshots
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, run
 from tests.unit.deploy.lifecycle.node_drain.test_node_losses import local_path_volume
 

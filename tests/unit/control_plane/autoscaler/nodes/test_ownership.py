@@ -14,7 +14,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     ProviderError,
     ProviderSnapshot,
 )
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS, group, node, pod
 
 MACHINE = Instance("m")

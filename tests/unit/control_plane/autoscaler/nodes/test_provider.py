@@ -2,8 +2,8 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.nodes.provider import NodeGroup, validate_group
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import node
 
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._servers.daemon import flags
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, open_provider, parse_node_group_specs
-from argosy.daemon import flags
-from argosy.host import real_host
 
 
 def config(*arguments: str) -> Config:

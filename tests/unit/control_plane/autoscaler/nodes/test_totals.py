@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, gpu_group, group, node, run
 
 FULL = [{"key": "full", "effect": "NoSchedule"}]

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from argosy.control_plane.autoscaler.nodes.provider import ProviderError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, run
 
 

@@ -4,15 +4,15 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import conditions
+from argosy._kube.objects.errors import not_found
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, ResourceName, run_controllers
+from argosy._sdk.resource import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
 from argosy.control_plane.autoscaler.registration.unserved import UnservedKindReporter
-from argosy.controller import Context, ResourceName, run_controllers
-from argosy.objects import conditions
-from argosy.objects.errors import not_found
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import scaled_object
 from tests.unit.control_plane.autoscaler.vertical.test_recommender import autoscaler
 from tests.unit.control_plane.controllers.world import World, run

@@ -5,12 +5,12 @@ import json
 
 import pytest
 
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.selectors import Selector
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.control_plane.autoscaler.vertical.admission_webhook import AdmissionWebhook
-from argosy.objects import meta, selectors
-from argosy.objects.selectors import Selector
-from argosy.objects.types import JsonObject
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.vertical.test_pod_patch import RECOMMENDED, pod
 from tests.unit.control_plane.autoscaler.vertical_world import autoscaler
 

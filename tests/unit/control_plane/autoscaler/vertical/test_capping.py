@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.capping import cap_recommendations
 from argosy.control_plane.autoscaler.vertical.pod_patch import compute_new_resources
 from argosy.control_plane.autoscaler.vertical.update_priority import (
@@ -13,8 +15,6 @@ from argosy.control_plane.autoscaler.vertical.update_priority import (
     meets_eviction_requirements,
     should_update,
 )
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 NOW = 1_700_000_000.0
 

@@ -1,10 +1,10 @@
 """Tests that a VPA acts only on the pods whose topmost controller is its target."""
 
+from argosy._kube.objects import conditions, meta
 from argosy.control_plane.autoscaler.vertical.dry_run import build_replacement_pod
 from argosy.control_plane.autoscaler.vertical.owners import OwnerCache
 from argosy.control_plane.autoscaler.vertical.updater import Updater
-from argosy.objects import conditions, meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.vertical_world import (
     MeasuredRecommender,
     autoscaler,

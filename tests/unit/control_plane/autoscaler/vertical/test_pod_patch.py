@@ -2,8 +2,8 @@
 
 from typing import Any
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.pod_patch import build_admission_patch, build_resize_patch
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.vertical_world import autoscaler
 
 RECOMMENDED = {"containerRecommendations": [{"containerName": "app", "target": {"cpu": "200m", "memory": "300"}}]}

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
 from argosy.control_plane.autoscaler.vertical.updater import Updater
-from argosy.objects import conditions, meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.vertical_world import (
     MeasuredRecommender,
     autoscaler,

@@ -4,7 +4,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.control_plane.autoscaler.vertical.target_selectors import TargetSelectorCache
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.vertical_world import autoscaler, get_vpa, start_vpa
 from tests.unit.control_plane.controllers.world import World, run
 

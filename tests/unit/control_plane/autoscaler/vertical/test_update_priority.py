@@ -4,6 +4,8 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.recommendation import build_container_recommendation
 from argosy.control_plane.autoscaler.vertical.update_priority import (
     InPlaceAction,
@@ -13,8 +15,6 @@ from argosy.control_plane.autoscaler.vertical.update_priority import (
     is_resize_disruptive,
     should_update,
 )
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.vertical.test_pod_patch import pod as asking
 from tests.unit.control_plane.autoscaler.vertical.test_recommendation import RECOMMENDED
 

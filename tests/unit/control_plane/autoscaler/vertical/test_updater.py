@@ -2,11 +2,11 @@
 
 import pytest
 
+from argosy._kube.objects import conditions, errors, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.updater import Updater
-from argosy.objects import conditions, errors, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.vertical_world import (
     MeasuredRecommender,
     autoscaler,

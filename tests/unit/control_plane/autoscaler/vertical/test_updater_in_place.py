@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.times import rfc3339, rfc3339_micro
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.updater import Updater
-from argosy.objects import errors, meta
-from argosy.objects.times import rfc3339, rfc3339_micro
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.vertical.test_recommender import (
     MeasuredRecommender,
     autoscaler,

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.vertical.vpa_validation import review_vpa
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.vertical_world import autoscaler
 
 PATH = "spec.resourcePolicy.containerPolicies[0]"

@@ -11,13 +11,13 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
+from argosy._kube.objects import certificate_requests, conditions, meta
+from argosy._kube.objects.certificate_requests import KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER
+from argosy._kube.objects.types import JsonObject
+from argosy._wire import pki
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.controllers.access import signing
-from argosy.objects import certificate_requests, conditions, meta
-from argosy.objects.certificate_requests import KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER
-from argosy.objects.types import JsonObject
-from argosy.wire import pki
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers import world
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import World

@@ -1,7 +1,7 @@
 """Tests for ClusterRole aggregation, against the real API server."""
 
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 

@@ -3,9 +3,9 @@
 import base64
 from pathlib import Path
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
 

@@ -11,10 +11,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.control_plane.controllers.access import signing
-from argosy.host import real_host
-from argosy.wire import pki
-from tests.unit.argosy.wire.test_pki import shake_hands
+from tests.unit.argosy._wire.test_pki import shake_hands
 
 HOST = real_host()
 

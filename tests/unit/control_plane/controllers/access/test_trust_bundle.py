@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
+from argosy._kube.objects import meta
 from argosy.control_plane.controllers.access.trust_bundle import SIGNER, TrustBundlePublisher
-from argosy.objects import meta
-from tests.pod_signer import new_ca, trust_bundle
+from tests.support.pod_signer import new_ca, trust_bundle
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 BUNDLES = "clustertrustbundles.certificates.k8s.io"

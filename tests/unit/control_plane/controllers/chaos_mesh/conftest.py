@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._wire.http import MemoryHttpClient
 from argosy.control_plane.controllers.chaos_mesh.status_check import StatusCheckController
-from argosy.wire.http import MemoryHttpClient
 
 
 @pytest.fixture(autouse=True)

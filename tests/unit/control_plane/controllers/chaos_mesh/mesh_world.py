@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from argosy.chaos_mesh import api
-from argosy.client import Client
+from argosy._kube.chaos_mesh import api
+from argosy._kube.objects import meta
+from argosy._sdk.client import Client
+from argosy._sdk.resource import Resource
+from argosy._wire.http import Request, Response
 from argosy.control_plane.controllers.chaos_mesh.status_check import StatusCheckController
 from argosy.control_plane.controllers.manager import ControllerManager
 from argosy.deploy.lifecycle import chaos_mesh
-from argosy.objects import meta
-from argosy.sdk.resource import Resource
-from argosy.wire.http import Request, Response
 from tests.unit.control_plane.controllers.pod_fault.test_controller import World, with_world
 from tests.unit.prepared_store import PreparedStores
 

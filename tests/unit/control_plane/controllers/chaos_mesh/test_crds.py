@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.chaos_mesh import api, crds
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from tests.scene import scene
-from tests.unit.argosy.chaos_mesh.manifests import DELAY, HTTP, experiment, schedule
+from argosy._kube.chaos_mesh import api, crds
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
+from tests.unit.argosy._kube.chaos_mesh.manifests import DELAY, HTTP, experiment, schedule
 from tests.unit.control_plane.controllers.chaos_mesh.mesh_world import MeshWorld, install, true_conditions, with_mesh
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from argosy.chaos_mesh import api, records
-from argosy.objects import meta
-from tests.scene import scene
-from tests.unit.argosy.chaos_mesh.manifests import DELAY, experiment
+from argosy._kube.chaos_mesh import api, records
+from argosy._kube.objects import meta
+from tests.support.scene import scene
+from tests.unit.argosy._kube.chaos_mesh.manifests import DELAY, experiment
 from tests.unit.control_plane.controllers.chaos_mesh.mesh_world import MeshWorld, true_conditions, with_mesh
 
 INJECTED, RECOVERED = {"Selected", "AllInjected"}, {"Selected", "AllRecovered"}

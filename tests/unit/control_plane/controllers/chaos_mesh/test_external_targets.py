@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from argosy.objects import meta
-from tests.scene import scene
-from tests.unit.argosy.chaos_mesh.manifests import experiment
+from argosy._kube.objects import meta
+from tests.support.scene import scene
+from tests.unit.argosy._kube.chaos_mesh.manifests import experiment
 from tests.unit.control_plane.controllers.chaos_mesh.mesh_world import MeshWorld, true_conditions, with_mesh
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from argosy.objects import meta
-from tests.scene import scene
-from tests.unit.argosy.chaos_mesh.manifests import DELAY, experiment, schedule
+from argosy._kube.objects import meta
+from tests.support.scene import scene
+from tests.unit.argosy._kube.chaos_mesh.manifests import DELAY, experiment, schedule
 from tests.unit.control_plane.controllers.chaos_mesh.mesh_world import MeshWorld, with_mesh
 
 LONG_DELAY = experiment("NetworkChaos", **DELAY, duration="25s")

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from argosy.objects import conditions
-from tests.scene import scene
-from tests.unit.argosy.chaos_mesh.manifests import chaos_object, http_check
+from argosy._kube.objects import conditions
+from tests.support.scene import scene
+from tests.unit.argosy._kube.chaos_mesh.manifests import chaos_object, http_check
 from tests.unit.control_plane.controllers.chaos_mesh.mesh_world import (
     MeshWorld,
     serve_codes,

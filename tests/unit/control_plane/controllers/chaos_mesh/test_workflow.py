@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from unittest import mock
 
-from argosy.chaos_mesh.workflows import nodes
+from argosy._kube.chaos_mesh.workflows import nodes
+from argosy._kube.objects import conditions, meta
 from argosy.control_plane.controllers.chaos_mesh import task_results
-from argosy.objects import conditions, meta
-from tests.scene import scene
-from tests.unit.argosy.chaos_mesh.manifests import (
+from tests.support.scene import scene
+from tests.unit.argosy._kube.chaos_mesh.manifests import (
     DELAY,
     delay_step,
     experiment,

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.objects import meta
 from argosy.control_plane.controllers.common import controller_revisions
-from argosy.objects import meta
 
 LIMIT = {"name": "L", "valueFrom": {"resourceFieldRef": {"resource": "limits.cpu"}}}
 VOLUMES = [{"name": "p", "projected": {}}, {"name": "e", "ephemeral": {"volumeClaimTemplate": {"spec": {}}}}]

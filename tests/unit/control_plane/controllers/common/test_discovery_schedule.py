@@ -2,8 +2,8 @@
 
 import pytest
 
-from argosy.client import Client
-from tests.scene import scene
+from argosy._sdk.client import Client
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.garbage_collection.test_controller import config_map
 from tests.unit.control_plane.controllers.garbage_collection.test_controller_custom_resources import (

@@ -2,11 +2,11 @@
 
 from typing import Any
 
+from argosy._kube.objects import conditions
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
-from argosy.objects import conditions
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, pod, ready_status, run
 
 TOLERANT: JsonObject = {"key": "k", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 60}

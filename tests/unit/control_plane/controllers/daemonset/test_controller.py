@@ -6,10 +6,10 @@ import itertools
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.daemonset import pods as daemon_pods
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, daemon_set, node, pod, ready_status, run, template
 
 NAME = "daemonset-controller"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.daemonset import pods as daemon_pods
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.world import daemon_set, node, pod
 
 

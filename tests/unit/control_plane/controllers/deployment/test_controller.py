@@ -2,13 +2,13 @@
 
 from typing import Any
 
-from argosy.base.well_known import REVISION_ANNOTATION
+from argosy._base.well_known import REVISION_ANNOTATION
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.results import EventType
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment import replica_sets
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.results import EventType
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, deployment, run, template
 
 NAMES = ("deployment-controller", "replicaset-controller")

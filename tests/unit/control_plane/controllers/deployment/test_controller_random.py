@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.deployment import replica_sets
-from argosy.objects import conditions, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
-from tests.soak import choose_seeds
+from tests.support.scene import scene
+from tests.support.soak import choose_seeds
 from tests.unit.control_plane.controllers.world import World, deployment, run, template
 
 STEPS = 20

@@ -1,6 +1,6 @@
 """Tests for scaling a Deployment in the middle of a rollout."""
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.deployment.test_controller import (
     replicas_by_image,
     set_image,

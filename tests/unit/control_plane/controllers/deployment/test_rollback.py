@@ -1,9 +1,9 @@
 """Tests for rolling a Deployment back through the rollback annotation."""
 
-from argosy.base.well_known import REVISION_ANNOTATION
+from argosy._base.well_known import REVISION_ANNOTATION
+from argosy._kube.objects import meta
 from argosy.control_plane.controllers.deployment import replica_sets
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.deployment.test_controller import (
     get_deployment,
     replicas_by_image,

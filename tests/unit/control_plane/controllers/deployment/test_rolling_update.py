@@ -2,9 +2,9 @@
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.deployment.rolling_update import new_set_replicas, scale_down_old_sets
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 Size = tuple[int, int]
 """A ReplicaSet's desired and available replica counts."""

@@ -2,11 +2,11 @@
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.scheduling.devices import claims
-from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.builders import (
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.scheduling.devices import claims
+from tests.support.scene import scene
+from tests.unit.argosy._kube.scheduling.devices.builders import (
     claim,
     device_class,
     device_request,

@@ -1,9 +1,9 @@
 """Tests that pods are evicted when their devices get a taint they do not tolerate."""
 
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.builders import (
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
+from tests.unit.argosy._kube.scheduling.devices.builders import (
     claim,
     device,
     device_request,

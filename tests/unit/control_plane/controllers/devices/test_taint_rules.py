@@ -2,11 +2,11 @@
 
 import pytest
 
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.builders import (
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
+from tests.unit.argosy._kube.scheduling.devices.builders import (
     claim,
     device,
     device_request,

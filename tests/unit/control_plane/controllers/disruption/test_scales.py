@@ -2,9 +2,9 @@
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.disruption.test_controller import RUNNING, make_pdb, status
 from tests.unit.control_plane.controllers.world import pod, template

@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from tests.scene import scene
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import deployment
 

@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.config import DEFAULT_DISCOVERY_PERIOD_S
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.garbage_collection.test_controller import config_map, names
 

@@ -1,8 +1,8 @@
 """Tests for the pod garbage collector, which deletes pods that nothing else cleans up."""
 
-from argosy.base import component_pods
-from argosy.objects import conditions, meta
-from tests.scene import scene
+from argosy._base import component_pods
+from argosy._kube.objects import conditions, meta
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import pod
 

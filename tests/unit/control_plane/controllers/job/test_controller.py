@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.resource import Resource
 from argosy.control_plane.controllers.job import pods as job_pods
-from argosy.objects import errors, meta
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.job.world import (
     JOBS,

@@ -1,9 +1,9 @@
 """Tests for Indexed Jobs: one completion per index, per-index limits, failure and success policies, and resizing."""
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.job import pods as job_pods
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.job.world import (
     JOBS,

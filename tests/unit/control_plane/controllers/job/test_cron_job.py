@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import cron, meta
+from argosy._kube.objects.times import parse_rfc3339, rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.job import cron_job
-from argosy.objects import cron, meta
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.job.world import CRON_JOBS, JOBS, FakeKubelet, job
 

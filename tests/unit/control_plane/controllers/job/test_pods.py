@@ -1,8 +1,8 @@
 """Tests for the names and finish times of a Job's pods."""
 
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.job import pods as job_pods
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.job.test_controller_indexed import indexed_job
 
 

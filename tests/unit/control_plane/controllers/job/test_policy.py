@@ -1,8 +1,8 @@
 """Tests for Job backoff and failure policies."""
 
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.job import policy as job_policy
-from argosy.objects.times import parse_rfc3339
-from argosy.objects.types import JsonObject
 
 
 def test_failure_backoff_grows_to_its_maximum_and_resets_on_success() -> None:

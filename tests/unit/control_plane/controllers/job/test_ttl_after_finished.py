@@ -1,7 +1,7 @@
 """Tests that finished Jobs are deleted when their TTL expires."""
 
-from argosy.objects import meta
-from tests.scene import scene
+from argosy._kube.objects import meta
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.job.world import JOBS, FakeKubelet, job
 

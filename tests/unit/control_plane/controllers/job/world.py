@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.results import EventType
 from argosy.control_plane.controllers.job import pods as job_pods
-from argosy.objects import conditions, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from argosy.sdk.results import EventType
 from tests.unit.control_plane.controllers.cluster import Cluster
 
 JOBS = "jobs.batch"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.base.well_known import SKIP_DELETION_DELAY_ANNOTATION
+from argosy._base.well_known import SKIP_DELETION_DELAY_ANNOTATION
+from argosy._kube.objects import conditions, errors
+from argosy._sdk.resource import Resource
 from argosy.control_plane.controllers.namespace import deletion
 from argosy.control_plane.controllers.namespace.deletion import RemainingContent, deletion_conditions
-from argosy.objects import conditions, errors
-from argosy.sdk.resource import Resource
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.garbage_collection.test_controller import config_map
 from tests.unit.control_plane.controllers.world import replica_set

@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Client
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import ADMIN_API, MANAGER_API, Cluster, run
 from tests.unit.control_plane.controllers.garbage_collection.test_controller import config_map
 from tests.unit.control_plane.controllers.garbage_collection.test_controller_custom_resources import (

@@ -6,11 +6,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.node.ipam import CidrSet, pod_cidrs
-from argosy.objects import errors, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
 IPAM = "node-ipam-controller"

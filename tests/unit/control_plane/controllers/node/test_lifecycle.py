@@ -5,14 +5,14 @@ from typing import Any
 
 import pytest
 
-from argosy.base.well_known import ZONE_LABEL
+from argosy._base.well_known import ZONE_LABEL
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import rfc3339, rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.taints import NODE_DOWN_TAINTS
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.node import health
-from argosy.objects import conditions, meta
-from argosy.objects.times import rfc3339, rfc3339_micro
-from argosy.objects.types import JsonObject
-from argosy.scheduling.taints import NODE_DOWN_TAINTS
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, pod, ready_status, run
 
 NAMES = ("node-lifecycle-controller", "taint-eviction-controller")

@@ -1,10 +1,10 @@
 """Tests that NoExecute taints evict pods when their tolerations expire."""
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.node.taint_eviction import compute_tolerated_s
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.common.test_pod_status import running_pod
 from tests.unit.control_plane.controllers.world import World, pod, run
 

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from argosy.base import component_pods
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._base import component_pods
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.pod_fault.world import WEB, World, ip_of, with_world
 
 

@@ -1,8 +1,8 @@
 """The effect `endpointDelay` makes EndpointSlices and Endpoints lag behind the selected pods, and no others."""
 
+from argosy._kube.objects import meta
 from argosy.control_plane.controllers.pod_fault.endpoint_delays import RESTARTED
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.pod_fault.world import World, with_world
 
 SLICES = "endpointslices.discovery.k8s.io"

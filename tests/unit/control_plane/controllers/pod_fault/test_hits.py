@@ -4,16 +4,16 @@ from pathlib import Path
 
 import pytest
 
+from argosy._diagnosis.recording import fault_lines
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import hits
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.chaos import FaultNeverFired, NoHitsWarning
-from argosy.deploy.chaos.hits.misses import Miss, find_misses, report_misses
-from argosy.deploy.chaos.pods.waiting import wait_until_healed
+from argosy.deploy.faults.hits.misses import Miss, find_misses, report_misses
+from argosy.deploy.faults.pods.waiting import wait_until_healed
 from argosy.node_agent.faults.hit_counters import HitCounters, HitFiles
-from argosy.objects import meta
-from argosy.objects.chaos import hits
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.recording import fault_lines
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.pod_fault.world import World, with_world
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.pod_fault.world import WEB, World, ip_of, with_world
 
 PARTITION = {"partition": {}}

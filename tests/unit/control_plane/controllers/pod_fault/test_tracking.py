@@ -4,15 +4,15 @@ import asyncio
 
 import pytest
 
-from argosy.deploy.chaos.pods.waiting import wait_until_healed
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import lapses, pod_faults
+from argosy.deploy.faults.pods.waiting import wait_until_healed
 from argosy.node_agent.faults.gate import GATE_TIMEOUT_S
 from argosy.node_agent.faults.injection import Deviation, Injection, Lapse
 from argosy.node_agent.faults.reporter import FaultReporter
 from argosy.node_agent.faults.stand_in import stand_in
 from argosy.node_agent.node.informers import build_pod_fault_informer
-from argosy.objects import meta
-from argosy.objects.chaos import lapses, pod_faults
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.pod_fault.world import WEB, World, ip_of, with_world
 
 PARTITION = {"partition": {}}

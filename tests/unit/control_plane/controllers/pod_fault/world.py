@@ -3,14 +3,14 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from argosy.client import Client
+from argosy._kube.objects import meta
+from argosy._kube.objects.chaos import pod_faults
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.apiserver.state.request import User
 from argosy.node_agent.faults.injection import Deviation, Injection, Lapse, Response
 from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
 from argosy.node_agent.runtime.fake import FakeRuntime
-from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 WEB = {"labelSelector": {"matchLabels": {"app": "web"}}}

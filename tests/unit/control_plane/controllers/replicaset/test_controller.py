@@ -2,11 +2,11 @@
 
 import pytest
 
+from argosy._kube.objects import conditions, errors, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common import pod_status
-from argosy.objects import conditions, errors, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, pod, ready_status, replica_set, run
 
 NAME = "replicaset-controller"

@@ -1,8 +1,8 @@
 """Tests for counting a ReplicaSet's pods incrementally, so that one change does not rescan them all."""
 
+from argosy._kube.objects import meta
 from argosy.control_plane.controllers.common import pod_status
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, replica_set, run
 
 

@@ -5,13 +5,13 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.controllers.common import service_pods
 from argosy.control_plane.controllers.service import endpoints, endpointslice
 from argosy.control_plane.controllers.service.endpoints import build_endpoints
-from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, pod, ready_status, run
 
 NAMES = ("endpointslice-controller", "endpoints-controller")

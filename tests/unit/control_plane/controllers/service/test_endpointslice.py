@@ -1,9 +1,9 @@
 """Tests for which pods appear in a Service's EndpointSlices."""
 
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.service import endpointslice
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.service.test_endpoints import endpoint_conditions, service, web_pod
 from tests.unit.control_plane.controllers.world import World, run
 

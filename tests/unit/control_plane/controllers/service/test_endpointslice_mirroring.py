@@ -2,11 +2,11 @@
 
 from typing import Any
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.service import endpointslice
 from argosy.control_plane.controllers.service.endpointslice_mirroring import MANAGED_BY_VALUE, group_endpoints
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.service.test_endpoints import service, start_controllers
 from tests.unit.control_plane.controllers.world import World, run
 

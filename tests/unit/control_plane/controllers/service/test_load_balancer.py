@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import load_balancer, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.informer import Informer
+from argosy._wire.floating_ip import gratuitous_arp_frame
 from argosy.control_plane.controllers.config import Config
-from argosy.informer import Informer
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager, LoadBalancerAnnouncer, NodeLease
-from argosy.objects import load_balancer, meta
-from argosy.objects.types import JsonObject
-from argosy.wire.floating_ip import gratuitous_arp_frame
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
 NAME = "service-lb-controller"

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 CIDRS, ADDRESSES = "servicecidrs.networking.k8s.io", "ipaddresses.networking.k8s.io"

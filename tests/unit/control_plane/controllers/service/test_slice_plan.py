@@ -5,10 +5,10 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.common.service_pods import EndpointPort
 from argosy.control_plane.controllers.service import slice_plan
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 PORTS = (EndpointPort("http", 80, "TCP"),)
 

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.service import topology
 from argosy.control_plane.controllers.service.slice_plan import SlicePlan
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.service.test_endpoints import service, web_pod
 from tests.unit.control_plane.controllers.world import World, run
 

@@ -1,11 +1,11 @@
 """Tests for the last-change-trigger-time annotation on endpoints."""
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.service.test_endpoints import service, start_controllers, web_pod
 from tests.unit.control_plane.controllers.world import World, run
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from argosy._kube.objects import snapshots
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.snapshot import crds
-from argosy.objects import snapshots
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.cluster import Cluster
 
 SNAPSHOTS, CONTENTS, CLASSES = (

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects import meta, snapshots
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339_micro
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects import meta, snapshots
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.snapshot.objects import (
     CLASSES,

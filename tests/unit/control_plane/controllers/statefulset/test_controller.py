@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.kinds.pod.defaults import default_template
+from argosy._kube.objects import errors, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
-from argosy.kinds.pod.defaults import default_template
-from argosy.objects import errors, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.world import World, pod, run, stateful_set, template
 
 NAME = "statefulset-controller"

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.controllers.statefulset import plan as stateful_plan
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
 from argosy.control_plane.controllers.statefulset.plan import PodAction, Revisions
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.world import stateful_set
 
 

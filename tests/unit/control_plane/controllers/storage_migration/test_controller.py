@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.background.crd_controller import CrdController
 from argosy.control_plane.controllers.storage_migration import crd_status
 from argosy.control_plane.controllers.storage_migration.controller import StorageVersionMigrator
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 MIGRATIONS = "storageversionmigrations.storagemigration.k8s.io"

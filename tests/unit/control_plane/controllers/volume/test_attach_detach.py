@@ -4,13 +4,13 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.lookup.resource_names import NODES
+from argosy._wire.metrics import exposition
 from argosy.control_plane.controllers.__main__ import collect_metrics
 from argosy.control_plane.controllers.manager import ControllerManager
-from argosy.daemon import exposition
-from argosy.lookup.resource_names import NODES
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.volume.test_binder import PVCS, PVS, make_pvc, volume
 from tests.unit.control_plane.controllers.world import node, pod

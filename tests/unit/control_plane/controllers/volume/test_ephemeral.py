@@ -1,7 +1,7 @@
 """Tests for the PVCs of generic ephemeral volumes."""
 
-from argosy.objects import meta
-from tests.scene import scene
+from argosy._kube.objects import meta
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.controllers.volume.test_binder import NAMES, PVCS, make_pvc
 from tests.unit.control_plane.controllers.world import pod

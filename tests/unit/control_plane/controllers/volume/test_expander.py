@@ -1,6 +1,6 @@
 """Tests for PVC expansion, against the real API server."""
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.volume.test_binder import (
     CLASSES,

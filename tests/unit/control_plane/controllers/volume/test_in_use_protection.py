@@ -1,7 +1,7 @@
 """Tests that PVCs and PVs are not deleted while in use."""
 
-from argosy.objects import conditions, meta, storage
-from tests.scene import scene
+from argosy._kube.objects import conditions, meta, storage
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.controllers.volume.test_binder import (
     NAMES,

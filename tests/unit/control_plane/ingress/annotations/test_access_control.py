@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.annotations import access_control
 from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX, REWRITE_ANNOTATION
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.ingress.edge import IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import backend, ingress, path
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
-from argosy.wire.pki import CertificateAuthority
+from argosy._base.host import real_host
+from argosy._wire.pki import CertificateAuthority
 from tests.unit.control_plane.ingress.annotations.test_access_rules import nginx_annotations
 from tests.unit.control_plane.ingress.edge import IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path

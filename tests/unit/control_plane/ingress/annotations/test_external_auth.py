@@ -13,8 +13,8 @@ from typing import Any
 import dnslib
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.nginx_process import read_dns_servers
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.ingress.annotations.test_access_rules import nginx_annotations
 from tests.unit.control_plane.ingress.edge import IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path

@@ -15,8 +15,8 @@ from argosy.control_plane.ingress.annotations import access_control
 from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
 from argosy.control_plane.ingress.annotations.supported import SUPPORT_BY_ANNOTATION, SupportLevel
 from argosy.control_plane.ingress.nginx_process import NginxProcess
-from tests.programs import require_program
 from tests.root import ROOT
+from tests.support.programs import require_program
 from tests.unit.characters import ANY_CHARACTER
 from tests.unit.control_plane.ingress.objects import ingress, path
 from tests.unit.control_plane.ingress.test_routes import build, render_config

@@ -14,8 +14,8 @@ from argosy.control_plane.ingress import nginx_config, routes
 from argosy.control_plane.ingress.gateway import nginx as writing
 from argosy.control_plane.ingress.nginx_process import NginxProcess
 from argosy.control_plane.ingress.secret_files import SecretFile
-from tests.ports import free_ports
-from tests.programs import require_program
+from tests.support.ports import free_ports
+from tests.support.programs import require_program
 from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, HttpResponse, exchange, wait_until_listening
 from tests.unit.control_plane.ingress.gateway.world import RANGE, World
 

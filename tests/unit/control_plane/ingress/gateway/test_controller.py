@@ -7,16 +7,16 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Client
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.controller import IngressController
 from argosy.control_plane.ingress.gateway import plan
 from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME, GROUP, PLURAL_BY_KIND
 from argosy.deploy.lifecycle import gateway_api
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.cluster import ADMIN_API, Cluster
 from tests.unit.control_plane.controllers.cluster import run as run_cluster
 from tests.unit.control_plane.ingress.gateway.world import backend, listener, path, route_filter, rule

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.ingress.gateway.addresses import AddressPool
 from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.ingress.gateway.world import (
     World,
     backend,

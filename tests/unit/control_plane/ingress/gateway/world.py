@@ -7,13 +7,13 @@ import copy
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.apiserver.types.schema.structural import prune_and_default, structure
 from argosy.control_plane.ingress.gateway import definitions, plan, statuses
 from argosy.control_plane.ingress.gateway.addresses import AddressPool
 from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME, GROUP
 from argosy.control_plane.ingress.gateway.plan import DataPlaneInfo, GatewayPlan
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 
 RANGE = "127.77.0.0/24"
 _SCHEMAS = {

@@ -1,7 +1,7 @@
 """Tests for mapping Prometheus series to metrics."""
 
 from argosy.control_plane.metrics.adapter.custom_metrics import PrometheusAdapter
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.metrics.adapter.test_custom_metrics import FakePrometheus, run
 
 

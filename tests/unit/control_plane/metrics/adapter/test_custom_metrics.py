@@ -8,17 +8,17 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import selectors
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.http import BodySink, HttpError, Request, Response
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.prometheus import PrometheusClient, PrometheusError
 from argosy.control_plane.metrics.adapter.custom_metrics import CustomMetricTarget, PrometheusAdapter
 from argosy.control_plane.metrics.adapter.rules import parse_rules
-from argosy.host import SeededRng
-from argosy.objects import selectors
-from argosy.objects.errors import ApiError
-from argosy.simulation.core import virtual
-from argosy.wire.http import BodySink, HttpError, Request, Response
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.prometheus import PrometheusClient, PrometheusError
-from tests.memory_api import MemoryApi
-from tests.scene import scene
+from tests.support.memory_api import MemoryApi
+from tests.support.scene import scene
 
 NOW = 1_700_000_000.0
 CONFIG: dict[str, Any] = {

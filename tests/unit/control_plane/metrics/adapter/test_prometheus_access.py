@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire import pki
+from argosy._wire.http import StreamHttpClient
+from argosy._wire.prometheus import HttpCredentials, PrometheusClient, PrometheusError
 from argosy.control_plane.metrics.adapter.prometheus_access import load_credentials
-from argosy.host import real_host
-from argosy.wire import pki
-from argosy.wire.http import StreamHttpClient
-from argosy.wire.prometheus import HttpCredentials, PrometheusClient, PrometheusError
 
 RESPONSE_BODY = b'{"status":"success","data":{"resultType":"scalar","result":[1,"7"]}}'
 RESPONSE_HEADERS = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(RESPONSE_BODY)

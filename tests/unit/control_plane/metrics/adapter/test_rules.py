@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
+from argosy._sdk.discovery import ApiResource
 from argosy.control_plane.metrics.adapter.catalog import build_catalog
 from argosy.control_plane.metrics.adapter.resources import ResourceMapper
 from argosy.control_plane.metrics.adapter.rules import RuleError, parse_rules
-from argosy.discovery import ApiResource
 from tests.unit.control_plane.metrics.adapter.test_custom_metrics import CONFIG, rule
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.config_file.documents import ConfigFileError
+from argosy._base.config_file.documents import ConfigFileError
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.configuration import file
 from argosy.control_plane.scheduler.configuration.fields import EXTENSION_POINTS

@@ -1,11 +1,11 @@
 """Tests for one scheduling cycle: failure messages, ties, and pods pinned to a node."""
 
+from argosy._base.host import SeededRng
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.host import SeededRng
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.scheduler.framework.test_plugins import HOST, TAINTS, ZONE
 from tests.unit.control_plane.scheduler.world import node, pod
 

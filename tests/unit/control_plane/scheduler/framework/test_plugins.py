@@ -7,14 +7,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._base.host import SeededRng
+from argosy._kube.objects import meta, selectors
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.plugins.node_resources_balanced import NodeResourcesBalancedAllocation
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.host import SeededRng
-from argosy.objects import meta, selectors
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.scheduler.model import ReferenceScheduler
 from tests.unit.control_plane.scheduler.world import node, pod
 

@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from argosy.base.well_known import HOSTNAME_LABEL
+from argosy._base.host import Host
+from argosy._base.well_known import HOSTNAME_LABEL
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from argosy.objects import meta, storage
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.framework.test_volume_claims import (
     make_pvc,
     pod_with_pvcs,

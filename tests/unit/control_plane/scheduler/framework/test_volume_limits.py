@@ -3,13 +3,13 @@
 import asyncio
 from unittest import mock
 
+from argosy._base.host import Host
+from argosy._kube.objects import meta
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, node_from_template
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.framework.test_volume_claims import (
     make_pvc,
     pod_with_pvcs,

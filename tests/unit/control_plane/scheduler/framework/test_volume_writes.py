@@ -2,10 +2,10 @@
 
 import asyncio
 
+from argosy._base.host import Host
+from argosy._kube.objects import meta, storage
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.host import Host
-from argosy.objects import meta, storage
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.scheduler.framework.test_volume_claims import (
     bind,
     make_pvc,

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import RealClock, real_host
+from argosy._wire import pki_checks
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.crash_safety import disk_losses, losses, stopped_files
 from argosy.deploy.lifecycle.crash_safety.inventory import LostFilesError
@@ -17,8 +19,6 @@ from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.lifecycle.store.control_planes import ControlPlaneMachine
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import RealClock, real_host
-from argosy.wire import pki_checks
 from tests.damaged_files.damage import Damage
 from tests.stored import INVENTORY, extract_archive
 from tests.unit.deploy.lifecycle.test_cleanup import put, read_all

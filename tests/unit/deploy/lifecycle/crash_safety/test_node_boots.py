@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.lifecycle.crash_safety.node_boots import is_restarting
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 
 BOOTED_S = 1_000_000.5
 

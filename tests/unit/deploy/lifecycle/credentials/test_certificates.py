@@ -16,6 +16,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from argosy._base.host import Host, RealClock, RealDisk, RealRng, real_host
+from argosy._wire import pki
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import certificates, renewal, user_kubeconfigs
 from argosy.deploy.linux import locks
@@ -23,8 +25,6 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import HostDnsConfig, build_lan_topology
-from argosy.host import Host, RealClock, RealDisk, RealRng, real_host
-from argosy.wire import pki
 
 DAY_S = 86400.0
 

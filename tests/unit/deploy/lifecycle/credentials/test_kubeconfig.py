@@ -11,14 +11,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy import yaml_io
-from argosy.base import well_known
-from argosy.base.well_known import context_name
+from argosy._base import well_known, yaml_io
+from argosy._base.host import real_host
+from argosy._base.well_known import context_name
+from argosy._wire import pki
 from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.spec.admin_kubeconfig import build_admin_kubeconfig
 from argosy.deploy.spec.layout import Layout
-from argosy.host import real_host
-from argosy.wire import pki
 from tests.unit.deploy.lifecycle.kubeconfig_content import OWN, build_kubeconfig
 
 

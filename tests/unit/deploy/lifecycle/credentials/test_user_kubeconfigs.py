@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.base import well_known
+from argosy._base import well_known
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 from argosy.deploy.spec.layout import Layout
 from tests.unit.deploy.lifecycle.kubeconfig_content import OWN, build_kubeconfig

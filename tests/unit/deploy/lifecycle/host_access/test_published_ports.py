@@ -12,7 +12,7 @@ from argosy.deploy.linux import netns
 from argosy.deploy.spec import port_mapping
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 from tests.unit.deploy.occupied_machine import OccupiedMachine
 
 NODES = (NodeConfig("node-1", 1, 1.0, 1 << 30),)

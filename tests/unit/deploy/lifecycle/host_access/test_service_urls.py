@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.lifecycle.host_access.service_urls import (
     HostAccess,
     NoUrlError,
@@ -17,7 +18,6 @@ from argosy.deploy.lifecycle.host_access.service_urls import (
 )
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.port_mapping import PortMapping
-from argosy.objects.types import JsonObject
 
 CONFIG = ClusterConfig("demo", lan="10.78.0.0/16", ingress=True, ingress_port=8080)
 NODES = [

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.fit import REASON_UNSCHEDULABLE
 from argosy.deploy.lifecycle.node_drain import cordon
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from argosy.scheduling.fit import REASON_UNSCHEDULABLE
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import node
 from tests.unit.deploy.lifecycle.node_drain.test_drain import cordon_state, service

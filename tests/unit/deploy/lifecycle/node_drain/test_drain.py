@@ -7,14 +7,14 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from argosy.client import Client
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects import load_balancer as lb
+from argosy._kube.objects.load_balancer import EXCLUDE_NODE_LABEL
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.deploy.lifecycle.node_drain.drain import Drain, DrainError, drained
 from argosy.deploy.lifecycle.node_drain.node_losses import LossError
-from argosy.objects import conditions, meta
-from argosy.objects import load_balancer as lb
-from argosy.objects.load_balancer import EXCLUDE_NODE_LABEL
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.controllers.cluster import run as run_cluster
 from tests.unit.control_plane.controllers.disruption.test_controller import PDBS, make_pdb

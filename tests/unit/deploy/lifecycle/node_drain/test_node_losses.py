@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects import storage
+from argosy._kube.objects.types import JsonObject
 from argosy.deploy.lifecycle.node_drain.node_losses import SNAPSHOTS_DIR, VOLUMES_DIR, DiskLosses, match_files
 from argosy.deploy.nodes.written_files import WrittenFiles
 from argosy.deploy.spec.layout import Layout
-from argosy.objects import storage
-from argosy.objects.types import JsonObject
 
 PATH = f"{VOLUMES_DIR}/pvc-1_shop_db"
 CLAIM = {"metadata": {"name": "db", "namespace": "shop"}}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.cli.diagnosis import status
 from argosy.deploy.lifecycle.store.store_health import EtcdProblem, diagnose_statuses
-from argosy.pb import etcd_pb2 as pb
 
 NAMES = ("etcd-1", "etcd-2", "etcd-3")
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.lifecycle.backup import archive
 from argosy.deploy.lifecycle.templates import transfer
 

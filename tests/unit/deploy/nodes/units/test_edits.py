@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.errors import UserError
+from argosy._base.errors import UserError
 from argosy.deploy.nodes import boot
 from argosy.deploy.nodes.units import edits, files
 from argosy.deploy.spec.cluster import Mount

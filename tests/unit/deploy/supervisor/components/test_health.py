@@ -13,7 +13,7 @@ import pytest
 from argosy.deploy.spec.processes import ProcessSpec
 from argosy.deploy.supervisor.components.component import ProxyFinder
 from argosy.deploy.supervisor.components.health import PROBE_PERIOD_S, HealthTracker, listen_address
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from unittest import mock
 
 import pytest
 
-from argosy.base import component_pods
+from argosy._base import component_pods
 from argosy.deploy.lifecycle.bring_up import build_dns_objects
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -15,7 +15,7 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.replacements import Replacements
 from argosy.deploy.supervisor.components.writer import ComponentWriter
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 NOW = "2026-01-01T00:00:00Z"

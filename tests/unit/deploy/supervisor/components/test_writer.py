@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.base import component_pods
+from argosy._base import component_pods
+from argosy._kube.kinds.pod.summary import summarize_pod
+from argosy._kube.objects import conditions, meta
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.processes import ProcessSpec
 from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.objects import ProcessHealth
 from argosy.deploy.supervisor.components.writer import ComponentWriter
-from argosy.kinds.pod.summary import summarize_pod
-from argosy.objects import conditions, meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 
 NOW, LATER = "2026-01-01T00:00:00Z", "2026-01-01T00:01:00Z"

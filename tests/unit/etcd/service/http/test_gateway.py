@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.etcd.served_store import KEY, post, serve_local_etcd
 
 

@@ -8,15 +8,15 @@ from collections.abc import AsyncIterator
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._wire.rpc import RpcError
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service.http.metrics import render_metrics
 from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.etcd.service.store import EtcdBackend
 from argosy.etcd.storage.sync_times import WalLatencyMetrics
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import RpcError
-from tests.scene import real_time, scene, virtual_time
+from tests.support.scene import real_time, scene, virtual_time
 from tests.unit.etcd.served_store import KEY, post, serve_local_etcd
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster
 

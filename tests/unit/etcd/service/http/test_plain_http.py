@@ -7,11 +7,11 @@ import json
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service.http.plain_http import EtcdNetwork
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 STATUS = "/etcdserverpb.Maintenance/Status"
 

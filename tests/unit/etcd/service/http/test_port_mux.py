@@ -8,14 +8,14 @@ import time
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.pki import CertificateAuthority
+from argosy._wire.rpc import Tls
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service.http import port_mux
 from argosy.etcd.service.http.plain_http import EtcdNetwork
-from argosy.host import real_host
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.pki import CertificateAuthority
-from argosy.wire.rpc import Tls
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.etcd.served_store import serve_local_etcd
 
 STATUS = "/etcdserverpb.Maintenance/Status"

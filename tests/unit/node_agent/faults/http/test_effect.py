@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import pytest
 
+from argosy._base.host import RealRng, real_host
 from argosy.deploy.linux import netns
-from argosy.host import RealRng, real_host
 from argosy.node_agent.faults import hangs
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.http.effect import HttpFaults

@@ -2,12 +2,12 @@
 
 import pytest
 
-from argosy.host import real_host
+from argosy._base.host import real_host
+from argosy._kube.objects.chaos.hits import Hits
 from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.http.message import Request, Response
 from argosy.node_agent.faults.http.rules import Rule, Rules
 from argosy.node_agent.faults.injection import Injection, Subject
-from argosy.objects.chaos.hits import Hits
 
 USER, TEAM = (b"X-User", b"Bo"), (b"X-Team", b"red")
 WANTED = {"x-user": "Bo", "x-team": "red"}

@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
 from argosy.node_agent.faults.http.message import Request
 from argosy.node_agent.faults.http.rules import Rules, Traffic
 from argosy.node_agent.faults.http.session import Session

@@ -14,7 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.descriptors import wait_readable
+from argosy._base.descriptors import wait_readable
+from argosy._kube.objects.chaos.hits import Hits
+from argosy._servers.shaping.shape import MAX_HELD_PACKETS
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.node_agent.faults import hangs
@@ -23,10 +25,8 @@ from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.injection import Subject
 from argosy.node_agent.faults.network import effect, netem_links
 from argosy.node_agent.faults.workers import Workers
-from argosy.objects.chaos.hits import Hits
-from argosy.shaping.shape import MAX_HELD_PACKETS
-from tests.nft_log import NftLog
-from tests.pod_lab import ADDRESSES, SERVICES, TIMEOUT_S, Lab, measure_bits_per_s, on_pod, open_lab, transit_s
+from tests.support.nft_log import NftLog
+from tests.support.pod_lab import ADDRESSES, SERVICES, TIMEOUT_S, Lab, measure_bits_per_s, on_pod, open_lab, transit_s
 
 pytestmark = pytest.mark.root
 

@@ -5,7 +5,7 @@ import struct
 
 import pytest
 
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import dns_responses
 from argosy.node_agent.faults.network.relay import flip_bit, peer_matcher

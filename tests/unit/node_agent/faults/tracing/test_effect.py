@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects.chaos.hits import Hits
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.hit_counters import HitFiles
 from argosy.node_agent.faults.tracing import ptrace, worker
 from argosy.node_agent.faults.volume import calls
 from argosy.node_agent.faults.volume.rules import ALLOCATE
-from argosy.objects.chaos.hits import Hits
 from tests.unit.node_agent.faults.traced_pod import EIO, WRITE, Pod, running_pod, wait_until
 
 

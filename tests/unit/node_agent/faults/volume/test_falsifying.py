@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
+from argosy._base.host import real_host
 from argosy.node_agent.faults.volume import mistakes
 from argosy.node_agent.faults.volume.rules import Mistake
 from tests.unit.node_agent.faults.traced_pod import Pod, running_pod

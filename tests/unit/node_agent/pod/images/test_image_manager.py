@@ -6,10 +6,10 @@ import json
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.images.image_manager import apply_default_tag
 from argosy.node_agent.runtime.interface import RegistryAuth, RuntimeFailure
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 PRIVATE = "reg.test/team/app:1"

@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.pod.images import provider_call, provider_config
 from argosy.node_agent.pod.images.docker_config import DockerConfigKeyring
@@ -16,9 +18,7 @@ from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner
 from argosy.node_agent.pod.images.providers import CredentialProviders
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import RegistryAuth
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 PROTOCOL = "credentialprovider.kubelet.k8s.io/v1"
 IMAGE = "a.reg.test/team/app:1"

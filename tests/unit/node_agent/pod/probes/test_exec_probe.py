@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 from argosy.node_agent.pod.probes.exec_probe import probe_exec
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeTarget
 from argosy.node_agent.runtime.interface import ExecResult, RuntimeFailure
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

@@ -2,14 +2,14 @@
 
 import asyncio
 
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
+from argosy._base.pb import health_pb2
+from argosy._wire.grpc_network import GrpcNetwork
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Call, Methods
 from argosy.node_agent.pod.probes.grpc_probe import HEALTH_CHECK_METHOD, probe_grpc
 from argosy.node_agent.pod.probes.probe import ProbeOutcome
-from argosy.pb import health_pb2
-from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Methods
-from tests.scene import real_time, scene, virtual_time
+from tests.support.scene import real_time, scene, virtual_time
 from tests.unit.node_agent.pod.probe_cases import SUBJECT
 
 

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
+from argosy._faults.simulation.core import virtual
+from argosy._wire.http import MemoryHttpClient, Request, Response, StreamHttpClient
 from argosy.node_agent.pod.probes.http_probe import probe_http
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
-from argosy.simulation.core import virtual
-from argosy.wire.http import MemoryHttpClient, Request, Response, StreamHttpClient
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.node_agent.pod.probe_cases import SUBJECT, probe_against_response
 
 

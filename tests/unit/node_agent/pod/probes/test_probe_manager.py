@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
-from argosy.objects.types import JsonObject
-from argosy.simulation.core import virtual
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

@@ -2,7 +2,7 @@
 
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
 from argosy.node_agent.pod.probes.tcp_probe import probe_tcp
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.node_agent.pod.probe_cases import SUBJECT, probe_against_response
 
 

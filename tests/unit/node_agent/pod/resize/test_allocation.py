@@ -2,9 +2,9 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.resize import allocation
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits
-from argosy.objects.types import JsonObject
 
 GIB, MIB = 1 << 30, 1 << 20
 

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import conditions
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits
 from argosy.node_agent.runtime.interface import ContainerState, Resources
-from argosy.objects import conditions
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 GIB, MIB = 1 << 30, 1 << 20

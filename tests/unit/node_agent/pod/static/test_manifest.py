@@ -6,10 +6,10 @@ import re
 import pytest
 import yaml
 
-from argosy.config_file.documents import ConfigFileError
+from argosy._base.config_file.documents import ConfigFileError
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.static import manifest
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.pod.static.manifests import WEB, manifest_yaml
 
 DATA = yaml.safe_load(WEB)

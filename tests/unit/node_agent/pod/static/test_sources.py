@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._wire.http import HttpError, Request, Response
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.pod.static import sources
 from argosy.node_agent.pod.static.sources import FileManifestSource, Manifest, UrlManifestSource
-from argosy.objects import meta
-from argosy.wire.http import HttpError, Request, Response
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.node_agent.pod.static.manifests import WEB, manifest_yaml
 
 NEVER_S = 3600.0

@@ -3,13 +3,13 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
+from argosy._kube.objects import conditions, errors, meta
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.static import manifest
 from argosy.node_agent.pod.static.sources import Manifest
 from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
 from argosy.node_agent.runtime.interface import ContainerState
-from argosy.objects import conditions, errors, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 from tests.unit.node_agent.pod.static.manifests import WEB, manifest_yaml
 

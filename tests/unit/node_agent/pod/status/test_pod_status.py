@@ -2,11 +2,11 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.pod.status.phase import compute_phase
 from argosy.node_agent.pod.status.pod_status import PodFailure, WaitingState, build_pod_status
 from argosy.node_agent.runtime.interface import ContainerState
 from argosy.node_agent.runtime.pod_state import PodState
-from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 from tests.unit.node_agent.pod.seen_pods import container, inputs, make_pod_state
 

@@ -4,8 +4,8 @@ import asyncio
 
 from argosy.node_agent.pod.status.reporter import MAX_PENDING_STATUS_DELAY_S
 from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
-from tests.rush import simulate_write_burst
-from tests.scene import scene
+from tests.support.rush import simulate_write_burst
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 WEB = "default/web"

@@ -1,10 +1,10 @@
 """Tests for computing the patch between two pod statuses."""
 
-from argosy.api_types import empty_values
+from argosy._kube.api_types import empty_values
+from argosy._kube.objects import meta
 from argosy.node_agent.pod.status.pod_status import build_pod_status
 from argosy.node_agent.pod.status.status_patch import apply_status, status_patch
 from argosy.node_agent.runtime.interface import ContainerState
-from argosy.objects import meta
 from tests.unit.node_agent.node_world import make_pod, strategic_merge
 from tests.unit.node_agent.pod.seen_pods import container, inputs, make_pod_state
 

@@ -7,11 +7,11 @@ import socket
 
 import pytest
 
+from argosy._servers.pod_network.ipvs import DEVICE
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.network_policy.compiler import AllowRule, DesiredRules
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
-from argosy.pod_network.ipvs import DEVICE
 from tests.unit.node_agent.proxy.conftest import (
     MODES,
     NO_RESPONSE_TIMEOUT_S,

@@ -6,16 +6,16 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.events import EventRecorder
+from argosy._sdk.controllers.informer import Informer
 from argosy.control_plane.apiserver.state.request import User
-from argosy.events import EventRecorder
-from argosy.informer import Informer
 from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.volumes.certificates.sources import CertificateSources
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.pod_signer import PodSigner, certificate_source, outcome
-from tests.scene import scene
+from tests.support.pod_signer import PodSigner, certificate_source, outcome
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import pod
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 

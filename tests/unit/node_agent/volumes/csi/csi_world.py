@@ -8,7 +8,12 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from argosy.host import SeededRng
+from argosy._base.host import SeededRng
+from argosy._base.tasks import bounded_io
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import conditions, meta, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._wire.memory import MemoryNetwork
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.hollow.hollow_agent import build_hollow_config, build_hollow_kubelet
 from argosy.node_agent.plugins.handshake import register_plugin
@@ -16,12 +21,7 @@ from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.volumes.csi import manager as csi_manager
 from argosy.node_agent.volumes.csi.source import LazyCsiManager
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
-from argosy.objects import conditions, meta, storage
-from argosy.objects.types import JsonObject
-from argosy.simulation.core import virtual
-from argosy.tasks import bounded_io
-from argosy.wire.memory import MemoryNetwork
-from tests.csi_driver import NAME, DirectoryDriver
+from tests.support.csi_driver import NAME, DirectoryDriver
 from tests.unit.node_agent.node_world import NODE, NodeApi, World, make_pod
 
 SOCKET = "/driver.sock"

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
+from argosy._kube.objects import errors, meta, storage
 from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
-from argosy.objects import errors, meta, storage
-from tests.csi_driver import NAME, ZONE
-from tests.scene import scene
+from tests.support.csi_driver import NAME, ZONE
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE
 from tests.unit.node_agent.volumes.csi.csi_world import run_with_driver
 

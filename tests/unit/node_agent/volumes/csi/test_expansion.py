@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from argosy.objects import conditions
-from argosy.wire.rpc import Code
-from tests.scene import scene
+from argosy._kube.objects import conditions
+from argosy._wire.rpc import Code
+from tests.support.scene import scene
 from tests.unit.node_agent.volumes.csi.csi_world import PVCS, PVS, run_with_driver
 
 EXPANDED_STATUS = {"phase": "Bound", "capacity": {"storage": "2Gi"}, "allocatedResources": {"storage": "2Gi"}}

@@ -5,11 +5,11 @@ import os
 
 import pytest
 
-from argosy.daemon.exposition import render_body
+from argosy._wire.metrics.exposition import render_body
+from argosy._wire.rpc import Code
 from argosy.node_agent.kubelet_api import metrics
-from argosy.wire.rpc import Code
-from tests.csi_driver import NAME
-from tests.scene import scene
+from tests.support.csi_driver import NAME
+from tests.support.scene import scene
 from tests.unit.node_agent.volumes.csi.csi_world import UNIQUE_VOLUME_NAME, run_with_driver
 
 MODES = [("Filesystem", None), ("Block", {"volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]})]

@@ -8,10 +8,10 @@ from unittest import mock
 
 import pytest
 
+from argosy._base.pb import csi_pb2 as pb
 from argosy.node_agent.volumes.csi import mount_spec
-from argosy.pb import csi_pb2 as pb
-from tests.csi_driver import NAME
-from tests.scene import scene
+from tests.support.csi_driver import NAME
+from tests.support.scene import scene
 from tests.unit.node_agent.volumes.csi.csi_world import run_with_driver
 from tests.unit.node_agent.volumes.volume_cases import needs_root
 

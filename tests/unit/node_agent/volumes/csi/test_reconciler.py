@@ -6,10 +6,10 @@ import os
 
 import pytest
 
-from argosy.objects import errors
-from argosy.wire.rpc import Code
-from tests.csi_driver import NAME
-from tests.scene import scene
+from argosy._kube.objects import errors
+from argosy._wire.rpc import Code
+from tests.support.csi_driver import NAME
+from tests.support.scene import scene
 from tests.unit.node_agent.node_world import NODE
 from tests.unit.node_agent.volumes.csi.csi_world import UNIQUE_VOLUME_NAME, run_with_driver
 

@@ -14,13 +14,13 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import freeze_protocol as protocol
-from argosy.base.processes import read_stat
+from argosy._base import freeze_protocol as protocol
+from argosy._base.processes import read_stat
+from argosy._base.tasks import background
 from argosy.node_agent.runtime.process_starts import ProcessStarts
 from argosy.node_agent.volumes.local import freezer, stop_signals
 from argosy.node_agent.volumes.local.backup_freeze import BackupFreezer
-from argosy.tasks import background
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.node_agent.volumes.local import test_freezer
 from tests.unit.node_agent.volumes.local.test_freezer import ActiveWriter
 

@@ -9,18 +9,18 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Client
+from argosy._kube.objects import meta, snapshots, storage
+from argosy._kube.objects.errors import ApiError, unavailable
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
+from argosy._sdk.controllers.informer import Informer
+from argosy._sdk.resource import Resource
 from argosy.control_plane.apiserver.state.request import User
-from argosy.informer import Informer
 from argosy.node_agent.volumes.local import tree_copy
 from argosy.node_agent.volumes.local.copier import VolumeCopier
 from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolumeDirectory, single_node_scope
-from argosy.objects import meta, snapshots, storage
-from argosy.objects.errors import ApiError, unavailable
-from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Resource
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.snapshot.objects import (
     CLASSES,

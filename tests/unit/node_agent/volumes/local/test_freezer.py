@@ -13,13 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from argosy.files.mounts import read_mounts
+from argosy._base.files.mounts import read_mounts
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.machine.cgroups import find_cgroup_mounts
 from argosy.node_agent.volumes.local import tree_copy
 from argosy.node_agent.volumes.local.copier import VolumeCopier
 from argosy.node_agent.volumes.local.freezer import PodFreezer
-from argosy.objects.types import JsonObject
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cgroups need root")
 # Appends each number to `first` and then to `last`, so at any moment they differ by at most one line.

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.host import Host, RealClock, RealRng
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.control_plane.apiserver.access.audit import auditor
 from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.config import Config
-from argosy.host import Host, RealClock, RealRng
-from argosy.simulation.core.disk import SimDisk
 
 PATH = "/logs/audit.log"
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._faults.simulation.core.disk import SimDisk
 from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.access.audit.files import DAY_S, RotatingFile, StandardOutput
 from argosy.control_plane.apiserver.access.audit.writer import AuditLogWriter
-from argosy.simulation.core.disk import SimDisk
-from tests.clock import ManualClock
+from tests.support.clock import ManualClock
 
 MB = 1 << 20
 PATH = "/logs/audit.log"

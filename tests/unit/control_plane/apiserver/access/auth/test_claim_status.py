@@ -2,13 +2,13 @@
 
 import pytest
 
-from argosy.client import Client
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.client import Client
 from argosy.control_plane.apiserver.access.auth.impersonation import NODE_NAME_EXTRA_KEY
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.builders import (
+from tests.support.scene import scene
+from tests.unit.argosy._kube.scheduling.devices.builders import (
     DRIVER,
     GROUP,
     claim,

@@ -7,11 +7,11 @@ import asyncio
 import jwt
 import pytest
 
-from argosy.host import Clock
-from argosy.objects.errors import ApiError
-from argosy.simulation.core import virtual
-from tests.external_signer import FakeSigner
-from tests.scene import scene
+from argosy._base.host import Clock
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects.errors import ApiError
+from tests.support.external_signer import FakeSigner
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.access.auth.test_tokens import (
     is_token_valid,
     request_lifetimes_s,

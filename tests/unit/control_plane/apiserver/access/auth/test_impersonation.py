@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.impersonation import (
@@ -13,7 +14,6 @@ from argosy.control_plane.apiserver.access.auth.impersonation import (
 )
 from argosy.control_plane.apiserver.access.auth.policy_rules import any_rule_allows
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects.errors import ApiError
 
 GROUP = "authentication.k8s.io"
 AGENT = User("system:serviceaccount:ops:agent", (), "", {NODE_NAME_EXTRA_KEY: ("n1",)})

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.access.auth import static_tokens
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from tests.support.scene import scene
 
 
 @scene("with_api", authorization_mode=("AlwaysAllow",))

@@ -6,9 +6,9 @@ from contextlib import aclosing
 
 import pytest
 
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, make_object, make_pvc, pod, register_node
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.objects import meta
-from tests.scene import scene
+from argosy._kube.objects import meta
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, make_object, make_pvc, pod
 
 STORAGE = "storage.k8s.io/v1"

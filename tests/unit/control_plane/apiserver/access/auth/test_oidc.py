@@ -11,6 +11,9 @@ import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from argosy._base.pb import api_pb2 as pb
+from argosy._wire import pki
+from argosy._wire.http import StreamHttpClient
 from argosy.control_plane.apiserver.access.auth import key_refresh, oidc_keys
 from argosy.control_plane.apiserver.access.auth import oidc as oidc_module
 from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
@@ -18,10 +21,7 @@ from argosy.control_plane.apiserver.access.auth.oidc_claims import ClaimMapper
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.request import User
-from argosy.pb import api_pb2 as pb
-from argosy.wire import pki
-from argosy.wire.http import StreamHttpClient
-from tests.oidc_issuer import EC_KEY, HOST, RSA_KEY, run_issuer
+from tests.support.oidc_issuer import EC_KEY, HOST, RSA_KEY, run_issuer
 from tests.unit.control_plane.apiserver.edges.rpc.https_port import connect
 
 WELL_FORMED = [

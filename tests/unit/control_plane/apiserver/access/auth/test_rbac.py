@@ -8,7 +8,7 @@ from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
 from argosy.control_plane.apiserver.state.request import User
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import RBAC, assert_rejected, bind_role, make_object
 
 

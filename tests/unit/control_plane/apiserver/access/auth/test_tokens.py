@@ -7,12 +7,12 @@ import base64
 import jwt
 import pytest
 
+from argosy._base.host import real_host
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._wire import pki
 from argosy.control_plane.apiserver.access.auth.signing_keys import LocalSigner
 from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, ServiceAccountTokens
-from argosy.host import real_host
-from argosy.objects.times import parse_rfc3339
-from argosy.wire import pki
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.apiserver.api_cases import OffsetClock, assert_rejected, make_object, pod
 from tests.unit.control_plane.apiserver.conftest import run_api_server
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._kube.objects.certificate_requests import SOURCE_ADDRESS_KEY
+from argosy._wire import pki
 from argosy.control_plane.apiserver.access.auth import x509
-from argosy.host import real_host
-from argosy.objects.certificate_requests import SOURCE_ADDRESS_KEY
-from argosy.wire import pki
 
 
 @pytest.mark.parametrize(

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import (
     AGGREGATED,
     GROUP,

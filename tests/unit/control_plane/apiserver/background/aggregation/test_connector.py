@@ -7,7 +7,7 @@ import ssl
 
 import aiohttp
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import PATH
 
 

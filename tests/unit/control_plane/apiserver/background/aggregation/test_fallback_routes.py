@@ -5,14 +5,14 @@ from __future__ import annotations
 import base64
 import contextlib
 
-from argosy.control_plane.aggregated.access import Access
-from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
-from argosy.control_plane.aggregated.identity import Trust
-from argosy.control_plane.aggregated.server import AggregatedServer
-from argosy.host import RealClock, real_host
-from argosy.objects import conditions
-from argosy.wire import pki
-from tests.scene import scene
+from argosy._base.host import RealClock, real_host
+from argosy._kube.objects import conditions
+from argosy._sdk.aggregated.access import Access
+from argosy._sdk.aggregated.calls import ApiResource, GroupVersion
+from argosy._sdk.aggregated.identity import Trust
+from argosy._sdk.aggregated.server import AggregatedServer
+from argosy._wire import pki
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import (
     api_service,
     api_services,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from argosy.control_plane.apiserver.background.aggregation import registration
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import api_services, wait_until
 from tests.unit.control_plane.apiserver.crd_cases import establish_crd, make_crd
 

@@ -10,7 +10,7 @@ import orjson
 from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocumentCache
 from argosy.control_plane.apiserver.background.aggregation.remote_openapi import RemoteOpenApi
 from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.apiserver.aggregation_cases import OPENAPI, PATH, wait_until
 from tests.unit.control_plane.apiserver.openapi_cases import content
 

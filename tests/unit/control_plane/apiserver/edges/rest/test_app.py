@@ -11,7 +11,7 @@ import aiohttp
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
@@ -95,8 +95,8 @@ async def test_certificates_tokens_and_impersonation(api, http) -> None:
 
 @scene("with_rest")
 async def test_untrusted_client_certificate_fails_the_tls_handshake(api, http, *, tmp_path) -> None:
-    from argosy.host import real_host
-    from argosy.wire import pki
+    from argosy._base.host import real_host
+    from argosy._wire import pki
 
     stranger = pki.CertificateAuthority.create("strange-ca", real_host()).issue(
         "kubernetes-admin", organizations=["system:masters"]

@@ -11,6 +11,8 @@ from types import SimpleNamespace
 import hpack
 import pytest
 
+from argosy._wire.http2 import frames
+from argosy._wire.http2.connection import WRITE_BUFFER_BYTES
 from argosy.control_plane.apiserver.edges.rest import backpressure, connections, http2
 from argosy.control_plane.apiserver.edges.rest.backpressure import (
     MAX_CHUNK_BYTES,
@@ -20,9 +22,7 @@ from argosy.control_plane.apiserver.edges.rest.backpressure import (
     PacedResponse,
     can_send_whole,
 )
-from argosy.wire.http2 import frames
-from argosy.wire.http2.connection import WRITE_BUFFER_BYTES
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 PART = bytes(100_000)
 """Shared by all responses, as cached data is."""

@@ -9,7 +9,7 @@ import logging
 
 from argosy.control_plane.apiserver.edges.rest import bodies
 from argosy.control_plane.apiserver.types import offload
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import (
     GROUP,
     VERSION,

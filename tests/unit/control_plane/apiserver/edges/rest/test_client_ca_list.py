@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire import pki
+from argosy._wire.server_tls import optional_client_auth_context
 from argosy.control_plane.apiserver.edges.rest import client_ca_list
-from argosy.host import real_host
-from argosy.wire import pki
-from argosy.wire.server_tls import optional_client_auth_context
 
 CLIENT_CA = "the-ca-of-clients"
 

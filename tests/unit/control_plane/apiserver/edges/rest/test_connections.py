@@ -6,7 +6,7 @@ import json
 import logging
 
 from argosy.control_plane.apiserver.edges.rest import connections
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
 
 

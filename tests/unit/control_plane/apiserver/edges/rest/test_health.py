@@ -9,7 +9,7 @@ import pytest
 from argosy.control_plane.apiserver.background.aggregation import registration
 from argosy.control_plane.apiserver.edges.rest import health
 from argosy.deploy.lifecycle import bring_up
-from tests.scene import scene
+from tests.support.scene import scene
 
 REQUIRED_CHECKS = (
     *("ping", "log", "etcd", "autoregister-completion"),

@@ -11,11 +11,11 @@ import ssl
 import pytest
 from hpack.hpack import encode_integer
 
+from argosy._wire.http2 import frames
+from argosy._wire.http2.resets import StreamResets
 from argosy.control_plane.apiserver.edges.rest import http2
-from argosy.wire.http2 import frames
-from argosy.wire.http2.resets import StreamResets
-from tests.scene import scene
-from tests.unit.argosy.wire.http2_client import RawClient
+from tests.support.scene import scene
+from tests.unit.argosy._wire.http2_client import RawClient
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
 
 

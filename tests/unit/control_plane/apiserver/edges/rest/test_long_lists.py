@@ -11,10 +11,10 @@ from threading import current_thread, main_thread
 import pytest
 from isal import isal_zlib
 
+from argosy._base.host import SeededRng
 from argosy.control_plane.apiserver.edges.rest import backpressure, long_lists
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE
-from argosy.host import SeededRng
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
 
 SIZE = 50_000

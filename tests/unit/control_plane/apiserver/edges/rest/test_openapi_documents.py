@@ -8,14 +8,14 @@ import json
 
 import pytest
 
+from argosy._kube.kinds import BUILTIN_KINDS
 from argosy.control_plane.apiserver.pipeline.crd.published_openapi import PublishedCrds
 from argosy.control_plane.apiserver.pipeline.crd.versions import compile_crd_versions
 from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF_CONTENT_TYPE, BuiltinOpenApi
 from argosy.control_plane.apiserver.types.openapi.formats import V2_JSON, V2_PROTOBUF
 from argosy.control_plane.apiserver.types.openapi.pieces import SLICE_BYTES, Piece
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog
-from argosy.kinds import BUILTIN_KINDS
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.apiserver.crd_cases import GROUP, establish_crd, make_crd, schema, version
 from tests.unit.control_plane.apiserver.openapi_cases import content, documents_of
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 
 from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX, decode_envelope, encode
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 from tests.unit.control_plane.apiserver.crd_cases import cron_tab, establish_crd, make_crd
 from tests.unit.control_plane.apiserver.protobuf_writer import bytes_field, envelope, varint_field

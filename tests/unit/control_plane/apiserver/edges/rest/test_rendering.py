@@ -8,7 +8,7 @@ import json
 import pytest
 
 from argosy.control_plane.apiserver.edges.rest import long_lists
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}

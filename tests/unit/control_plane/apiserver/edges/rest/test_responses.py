@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from aiohttp.test_utils import make_mocked_request
 
+from argosy._kube.objects import errors
 from argosy.control_plane.apiserver.edges.rest import responses
-from argosy.objects import errors
 
 
 def test_status_body_ends_with_the_code_field_and_a_newline() -> None:

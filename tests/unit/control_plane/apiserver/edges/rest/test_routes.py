@@ -5,7 +5,7 @@ from __future__ import annotations
 from unittest import mock
 
 from argosy.control_plane.apiserver.edges.rest import requests
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
 
 BODY = {"metadata": {"generateName": "c-"}, "data": {"a": "b"}}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"

@@ -8,7 +8,7 @@ import json
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.verbs import reads
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 import grpc
 import orjson
 
-from argosy.pb import api_pb2 as pb
+from argosy._base.pb import api_pb2 as pb
 
 TOKENS = 'admin-token,admin,1,"system:masters"\nalice-token,alice,2\n'
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._base.pb import api_pb2 as pb
+from argosy._kube.objects import errors
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.results import EventType
 from argosy.control_plane.apiserver.edges.rpc import aggregated_calls
-from argosy.objects import errors
-from argosy.objects.errors import ApiError
-from argosy.pb import api_pb2 as pb
-from argosy.sdk.results import EventType
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import GROUP, PATH, VERSION, flavour
 
 

@@ -6,14 +6,14 @@ import asyncio
 
 import orjson
 
+from argosy._sdk import resource as sdk_resource
+from argosy._sdk.controllers.informer import InformerFactory
+from argosy._sdk.results import EventType
+from argosy._wire import memory as rpc_memory
+from argosy._wire.http2 import connection
 from argosy.control_plane.apiserver.edges.rpc import api as grpc_api
 from argosy.control_plane.apiserver.state.storage import store as storage
-from argosy.informer import InformerFactory
-from argosy.sdk import resource as sdk_resource
-from argosy.sdk.results import EventType
-from argosy.wire import memory as rpc_memory
-from argosy.wire.http2 import connection
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map, names, take_events
 
 

@@ -8,9 +8,9 @@ import grpc
 import orjson
 import pytest
 
-from argosy.pb import api_pb2 as pb
-from argosy.pb import health_pb2
-from tests.scene import scene
+from argosy._base.pb import api_pb2 as pb
+from argosy._base.pb import health_pb2
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.audit_cases import AuditLog
 from tests.unit.control_plane.apiserver.edges.rpc.https_port import TOKENS, connect
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from unittest.mock import AsyncMock
 
+from argosy._base.pb import api_pb2 as pb
 from argosy.control_plane.apiserver.edges.rpc import pod_streams
-from argosy.pb import api_pb2 as pb
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, pod
 
 

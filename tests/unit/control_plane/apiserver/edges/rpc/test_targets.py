@@ -6,10 +6,10 @@ import orjson
 import pytest
 
 from argosy import ApiError, Client
+from argosy._base.pb import api_pb2 as pb
 from argosy.control_plane.apiserver.edges.rpc.targets import validate_deletion
-from argosy.pb import api_pb2 as pb
-from tests.scene import scene
-from tests.unit.argosy.sdk.kubeconfigs import kubeconfig, write
+from tests.support.scene import scene
+from tests.unit.argosy._sdk.kubeconfigs import kubeconfig, write
 
 BAD_SEGMENTS = (".", "..", "a/status", "../../kube-system/secrets/a", "%61")
 

@@ -9,11 +9,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from argosy.base.component_pods import MACHINE_ANNOTATION, PROCESS_ANNOTATION
+from argosy._base.component_pods import MACHINE_ANNOTATION, PROCESS_ANNOTATION
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import rfc3339
 from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs, LogFile
-from argosy.objects.errors import ApiError
-from argosy.objects.times import rfc3339
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 OLD, NEW = b"2026-01-01 10:00:00,000 I old\n", b"2026-01-01 10:01:00,250 E new\n  traceback\n"
 NEW_S = datetime.fromisoformat("2026-01-01 10:01:00").timestamp()

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._wire.streaming import http1
 from argosy.control_plane.apiserver.edges.streaming.dial import build_certificate_verifier
-from argosy.streaming import http1
 
 
 def test_another_identitys_certificate_for_the_node_address_is_rejected():

@@ -8,11 +8,11 @@ from typing import Any
 import orjson
 import pytest
 
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.streaming import remotecommand
+from argosy._wire.streaming.remotecommand import CLOSE_CHANNEL, STDIN, STDOUT, ExecOptions
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
-from argosy.objects.errors import ApiError
-from argosy.streaming import remotecommand
-from argosy.streaming.remotecommand import CLOSE_CHANNEL, STDIN, STDOUT, ExecOptions
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.log_lines import cri_log_line
 from tests.unit.stream_path import stream_path
 

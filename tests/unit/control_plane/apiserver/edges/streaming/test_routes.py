@@ -13,11 +13,10 @@ import aiohttp
 import orjson
 import pytest
 
-from argosy.node_agent.kubelet_api import websockets
-from argosy.streaming import http1, remotecommand, spdy
-from argosy.streaming.exec_session import open_exec_streams, spdy_headers
-from argosy.streaming.http1 import Target
-from argosy.streaming.remotecommand import (
+from argosy._wire.streaming import http1, remotecommand, spdy
+from argosy._wire.streaming.exec_session import open_exec_streams, spdy_headers
+from argosy._wire.streaming.http1 import Target
+from argosy._wire.streaming.remotecommand import (
     CLOSE_CHANNEL,
     ERROR_CHANNEL,
     PROTOCOL_V4,
@@ -28,9 +27,10 @@ from argosy.streaming.remotecommand import (
     STDOUT,
     ExecOptions,
 )
-from argosy.streaming.session import SpdySession
-from argosy.streaming.websocket import SocketPipe
-from tests.scene import scene
+from argosy._wire.streaming.session import SpdySession
+from argosy._wire.streaming.websocket import SocketPipe
+from argosy.node_agent.kubelet_api import websockets
+from tests.support.scene import scene
 from tests.unit.stream_path import stream_path
 
 EXEC = "/api/v1/namespaces/default/pods/web/exec"

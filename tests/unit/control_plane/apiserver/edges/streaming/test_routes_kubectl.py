@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from argosy.node_agent.runtime.interface import ContainerState
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.stream_path import Kubectl, kubectl_binaries, stream_path
 
 pytestmark = pytest.mark.seeds  # The soak runs every installed version.

@@ -10,7 +10,7 @@ import aiohttp
 import pytest
 
 from argosy.node_agent.runtime.interface import ContainerState
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.log_lines import cri_log_line
 from tests.unit.stream_path import stream_path
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 
 POD = {
     "apiVersion": "v1",

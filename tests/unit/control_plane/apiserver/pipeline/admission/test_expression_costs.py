@@ -2,12 +2,12 @@
 
 import pytest
 
-from argosy.cel.budget import BUDGET_EXHAUSTED_MESSAGE
-from argosy.cel.error_messages import COST_LIMIT_MESSAGE, CelError
-from argosy.cel.metering import POLICY_COST_BUDGET, CostTracker
+from argosy._kube.cel.budget import BUDGET_EXHAUSTED_MESSAGE
+from argosy._kube.cel.error_messages import COST_LIMIT_MESSAGE, CelError
+from argosy._kube.cel.metering import POLICY_COST_BUDGET, CostTracker
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map
 from tests.unit.control_plane.apiserver.policy_cases import assert_rejected, binding, install_policies, policy
 from tests.unit.control_plane.apiserver.webhook_cases import install_webhooks, make_webhook

@@ -4,14 +4,14 @@ import asyncio
 
 import pytest
 
+from argosy._base.host import RealClock
+from argosy._wire.metrics.exposition import render_body
 from argosy.control_plane.apiserver.pipeline.admission.metrics import (
     MAX_LABEL_VALUES,
     AdmissionMetrics,
     WebhookCallOutcome,
 )
-from argosy.daemon.exposition import render_body
-from argosy.host import RealClock
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map
 from tests.unit.control_plane.apiserver.metric_cases import metric_samples
 from tests.unit.control_plane.apiserver.policy_cases import binding, install_policies, policy

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.standards import (
     LevelVersion,
     SecurityLevel,
     find_violations,
     policy_from_labels,
 )
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.audit_cases import AuditLog
 
 LABEL = "pod-security.kubernetes.io/"

@@ -7,8 +7,8 @@ from functools import partial
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, service, services_client
 from tests.unit.control_plane.apiserver.policy_cases import RULE, binding, install_policies, policy
 

@@ -8,10 +8,11 @@ import json
 
 import pytest
 
+from argosy._sdk.results import EventType
+from argosy._wire.http import MemoryHttpClient, Response
 from argosy.control_plane.apiserver.pipeline.crd import conversion
-from argosy.sdk.results import EventType
-from argosy.wire.http import MemoryHttpClient, Response
-from tests.scene import scene
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     condition,
@@ -23,7 +24,6 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     schema,
     version,
 )
-from tests.waiting import wait_until
 
 PLAIN = {"type": "object", "properties": {"cronSpec": {"type": "string"}, "image": {"type": "string"}}}
 PARTS = {

@@ -6,11 +6,11 @@ import json
 
 import pytest
 
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
 from argosy.control_plane.apiserver.types.schema.structural import values
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import MERGE_PATCH_HEADERS, assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     GROUP,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.cel.environment import Environment
+from argosy._kube.cel.environment import Environment
 from argosy.control_plane.apiserver.pipeline.crd.rule_costs import (
     RULE_COST_LIMIT,
     SCHEMA_COST_LIMIT,

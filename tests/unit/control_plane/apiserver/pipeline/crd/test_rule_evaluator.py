@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.cel import budget
-from argosy.cel.budget import BUDGET_EXHAUSTED_MESSAGE
+from argosy._kube.cel import budget
+from argosy._kube.cel.budget import BUDGET_EXHAUSTED_MESSAGE
 from tests.unit.control_plane.apiserver.rule_cases import rule_errors, with_rules
 
 OBJECT = {"type": "object"}

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     condition,

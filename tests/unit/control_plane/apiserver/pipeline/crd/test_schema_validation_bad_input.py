@@ -7,9 +7,9 @@ import random
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from tests.scene import scene
-from tests.soak import SOAKING
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
+from tests.support.soak import SOAKING
 from tests.unit.control_plane.apiserver.crd_cases import (
     SPEC,
     crd_client,

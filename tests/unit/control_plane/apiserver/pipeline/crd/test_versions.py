@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy.sdk.resource import PatchType
-from argosy.sdk.results import EventType
-from tests.scene import scene
+from argosy._sdk.resource import PatchType
+from argosy._sdk.results import EventType
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     GROUP,
@@ -19,7 +20,6 @@ from tests.unit.control_plane.apiserver.crd_cases import (
     schema,
     version,
 )
-from tests.waiting import wait_until
 
 
 @scene("with_api")

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from argosy.objects.errors import ApiError
+from argosy._kube.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.fault_cases import (
     OPERATOR,
     config_map,

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from argosy._base.pb import api_pb2 as pb
 from argosy.control_plane.apiserver.pipeline.faults import injector, servers
-from argosy.pb import api_pb2 as pb
 from tests.unit.control_plane.apiserver.fault_cases import (
     code_of,
     config_map,

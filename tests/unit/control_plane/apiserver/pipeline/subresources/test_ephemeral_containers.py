@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.kinds.pod.pod import POD
-from tests.scene import scene
+from argosy._kube.kinds.pod.pod import POD
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 

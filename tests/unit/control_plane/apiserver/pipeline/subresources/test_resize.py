@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 
 RESOURCES = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"cpu": "500m", "memory": "128Mi"}}

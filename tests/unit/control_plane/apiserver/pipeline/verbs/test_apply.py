@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import APPLY_PATCH_HEADERS, assert_rejected, config_map
 
 

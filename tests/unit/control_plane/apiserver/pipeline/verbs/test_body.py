@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     CONFIG_MAPS,
     MERGE_PATCH_HEADERS,

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
+from argosy._kube.objects.errors import MAX_ERRORS
 from argosy.control_plane.apiserver.types import offload
-from argosy.objects.errors import MAX_ERRORS
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     GROUP,

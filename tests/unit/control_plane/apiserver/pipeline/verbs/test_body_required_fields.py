@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 
 LABELS = {"app": "a"}
 TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"containers": [{"name": "c", "image": "nginx:1"}]}}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import (
     api_service,
     api_services,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.objects import generate
-from tests.scene import scene
+from argosy._kube.objects import generate
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, assert_rejected, config_map
 
 SCALING = {"maxReplicas": 1, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map
 
 RBAC = "rbac.authorization.k8s.io"

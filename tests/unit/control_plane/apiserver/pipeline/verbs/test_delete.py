@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.pb import api_pb2 as pb
-from tests.scene import scene
+from argosy._base.pb import api_pb2 as pb
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     CONFIG_MAPS,
     assert_rejected,

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.times import parse_rfc3339
-from argosy.sdk.results import EventType
-from tests.scene import real_time, scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import parse_rfc3339
+from argosy._sdk.results import EventType
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.apiserver.api_cases import OffsetClock, assert_rejected, pod
 from tests.unit.control_plane.apiserver.conftest import run_api_server
 

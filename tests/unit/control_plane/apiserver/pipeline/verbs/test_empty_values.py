@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.objects import meta
-from tests.scene import scene
+from argosy._kube.objects import meta
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 
 LABELS = {"a": "b"}

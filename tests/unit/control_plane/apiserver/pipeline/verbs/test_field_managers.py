@@ -6,12 +6,12 @@ from base64 import b64encode
 
 import pytest
 
+from argosy._kube.kinds import BUILTIN_KINDS
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.types.managed_fields.merge import merge_applied
 from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
-from argosy.kinds import BUILTIN_KINDS
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, pod
 
 LABELS = {"app": "a"}

@@ -8,7 +8,7 @@ import json
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.verbs.list_options import encode_continue_token
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, empty_config_map
 
 INVALID_LIST = 'ListOptions.meta.k8s.io "" is invalid: '

@@ -6,14 +6,14 @@ import asyncio
 
 import pytest
 
-from argosy.api_types import empty_values
+from argosy._base.tasks import slices
+from argosy._kube.api_types import empty_values
+from argosy._kube.objects import meta
+from argosy._wire.metrics import exposition
 from argosy.control_plane.apiserver.pipeline.verbs import delete, reads
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
-from argosy.daemon import exposition
-from argosy.objects import meta
-from argosy.tasks import slices
-from tests.scene import scene
-from tests.turns import WorkPerTurn
+from tests.support.scene import scene
+from tests.support.turns import WorkPerTurn
 from tests.unit.control_plane.apiserver.api_cases import config_map
 
 NAMES = [f"cm-{number:02}" for number in range(12)]

@@ -7,9 +7,9 @@ import json
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     APPLY_PATCH_HEADERS,
     CONFIG_MAPS,

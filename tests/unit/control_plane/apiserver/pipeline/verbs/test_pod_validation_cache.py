@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from unittest import mock
 
+from argosy._kube.kinds.pod import validation
 from argosy.control_plane.apiserver.pipeline.verbs import pod_validation_cache
-from argosy.kinds.pod import validation
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 PODS = "/api/v1/namespaces/default/pods"

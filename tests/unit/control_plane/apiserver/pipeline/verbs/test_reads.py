@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from argosy.pb import api_pb2 as pb
-from tests.scene import scene
+from argosy._base.pb import api_pb2 as pb
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map, names
 
 
@@ -97,10 +97,10 @@ async def test_future_resource_version_times_out_with_504(api, *, monkeypatch):
 
 @scene("with_api")
 async def test_two_servers_on_one_store_see_each_others_writes_at_once(api, *, tmp_path) -> None:
-    from argosy.client import Client
+    from argosy._sdk.client import Client
+    from argosy._wire.rpc import Tls
     from argosy.control_plane.apiserver.config import Config
     from argosy.control_plane.apiserver.server import ApiServer
-    from argosy.wire.rpc import Tls
 
     serving = api.authority.issue("kube-apiserver", hosts=["10.77.2.2"], server=True)
     tls = Tls(api.authority.certificate, serving.certificate, serving.key)
@@ -130,7 +130,7 @@ async def test_consistent_read_completes_after_a_write_to_a_foreign_etcd_key(api
 
 
 def pb_txn(key):
-    from argosy.pb import etcd_pb2
+    from argosy._base.pb import etcd_pb2
 
     request = etcd_pb2.TxnRequest()
     put = request.success.add().request_put

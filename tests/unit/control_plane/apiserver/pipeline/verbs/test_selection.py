@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 
 UNKNOWN_FIELD = '"spec.x" is not a known field selector: only "metadata.name", "metadata.namespace"'
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.control_plane.apiserver.state.storage import codec
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     CONFIG_MAPS,
     MERGE_PATCH_HEADERS,

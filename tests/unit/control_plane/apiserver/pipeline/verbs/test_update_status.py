@@ -10,16 +10,16 @@ from base64 import b64encode
 
 import pytest
 
+from argosy._kube.kinds import BUILTIN_KINDS
+from argosy._kube.objects import meta
+from argosy._kube.objects.merge_patch import without_nulls
+from argosy._kube.versions import VERSIONS
+from argosy._sdk.resource import PatchType
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.control_plane.apiserver.state.request import PatchType as ServedPatch
-from argosy.kinds import BUILTIN_KINDS
 from argosy.node_agent.volumes.certificates.keys import generate_key_and_request
-from argosy.objects import meta
-from argosy.objects.merge_patch import without_nulls
-from argosy.sdk.resource import PatchType
-from argosy.versions import VERSIONS
-from tests.pod_signer import certificate_request, outcome
-from tests.scene import scene
+from tests.support.pod_signer import certificate_request, outcome
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     MERGE_PATCH_HEADERS,
     assert_rejected,

@@ -7,12 +7,12 @@ from functools import partial
 
 import pytest
 
-from argosy.kinds.gated_fields import drop_disabled_fields
-from argosy.kinds.pod import defaults, update
-from argosy.kinds.pod.pod import POD
-from argosy.objects import meta
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._kube.kinds.gated_fields import drop_disabled_fields
+from argosy._kube.kinds.pod import defaults, update
+from argosy._kube.kinds.pod.pod import POD
+from argosy._kube.objects import meta
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.pipeline.verbs.test_empty_values import CONTAINER, deployment, make
 

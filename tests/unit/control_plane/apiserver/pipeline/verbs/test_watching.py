@@ -7,12 +7,12 @@ import contextlib
 
 import pytest
 
+from argosy._kube.objects.errors import ApiError
+from argosy._sdk.results import EventType
 from argosy.control_plane.apiserver.pipeline.verbs import watching
 from argosy.control_plane.apiserver.state.cache import history
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListOptions, User
-from argosy.objects.errors import ApiError
-from argosy.sdk.results import EventType
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map, names, take_events
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.objects import snapshots
-from tests.scene import scene
+from argosy._kube.objects import snapshots
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, bind_role, make_object
 
 GROUP = "authorization.k8s.io"

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.objects.times import rfc3339_micro
-from tests.scene import scene
+from argosy._kube.objects.times import rfc3339_micro
+from tests.support.scene import scene
 
 PATH = "/api/v1/componentstatuses"
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}

@@ -9,18 +9,18 @@ from collections.abc import AsyncIterator
 import pytest
 
 from argosy import Client
+from argosy._base.host import SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.memory import MemoryNetwork
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.apiserver.state.request import User
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.state.machine import CommandKind
-from argosy.host import SeededRng
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.wire.memory import MemoryNetwork
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map, names
 
 

@@ -7,7 +7,11 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from argosy.api_types import empty_values
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._base.tasks.slices import SLICE_ITEMS
+from argosy._faults.simulation.core import virtual
+from argosy._kube.api_types import empty_values
+from argosy._wire.rpc import Call, Methods
 from argosy.control_plane.apiserver.state.cache import feeder as feeders
 from argosy.control_plane.apiserver.state.cache import own_writes
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
@@ -16,12 +20,8 @@ from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCa
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.tasks.slices import SLICE_ITEMS
-from argosy.wire.rpc import Call, Methods
-from tests.scene import scene, virtual_time
-from tests.turns import WorkPerTurn
+from tests.support.scene import scene, virtual_time
+from tests.support.turns import WorkPerTurn
 from tests.unit.control_plane.apiserver.state.feeding_cases import PREFIX, FeederHarness, config_map_bytes, run_feeder
 from tests.unit.etcd.sim_cluster import NAMES, Cluster
 

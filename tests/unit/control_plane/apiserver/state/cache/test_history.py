@@ -2,12 +2,12 @@
 
 import pytest
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.state.cache import history
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import ObjectChange
 from argosy.control_plane.apiserver.state.cache.history import ChangeHistory, HistoryRetention
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map, take_events
 
 

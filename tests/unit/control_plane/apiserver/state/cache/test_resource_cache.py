@@ -5,11 +5,11 @@ from itertools import islice
 
 import pytest
 
+from argosy._kube.objects import selectors
 from argosy.control_plane.apiserver.state.cache import label_views
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.label_views import MAX_CACHED_SELECTORS
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
-from argosy.objects import selectors
 
 SPACES = ("a", "a-b", "a0", "b")
 """Keys of `a-b` come before those of `a`, and those of `a0` right after them."""

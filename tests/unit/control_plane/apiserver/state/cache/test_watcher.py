@@ -7,10 +7,10 @@ from unittest import mock
 
 import pytest
 
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.state.cache import history
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map
 
 

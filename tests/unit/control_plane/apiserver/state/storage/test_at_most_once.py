@@ -5,20 +5,20 @@ from collections.abc import Callable
 
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.virtual import virtual_host
+from argosy._kube.objects.errors import ApiError
+from argosy._wire import memory
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Code, Methods, RpcError
 from argosy.control_plane.apiserver.state.storage.at_most_once import AtMostOnceWriter, CompareFailed
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.state import watch_hub
 from argosy.etcd.state.machine import CommandKind
-from argosy.host import SeededRng
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.virtual import virtual_host
-from argosy.wire import memory
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Code, Methods, RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 TXN, WATCH = "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
 KEY = b"/registry/configmaps/default/a"

@@ -7,11 +7,11 @@ import contextlib
 
 import pytest
 
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.state.storage import compactor
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.etcd.sim_cluster import NAMES, Cluster
 
 QUOTA = 100_000

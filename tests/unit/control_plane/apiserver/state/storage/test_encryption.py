@@ -11,18 +11,18 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import Host, RealClock, RealDisk, SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+from argosy._wire.memory import MemoryNetwork
 from argosy.control_plane.apiserver.state.storage.encryption import configuration
 from argosy.control_plane.apiserver.state.storage.encryption.configuration import KmsSettings
 from argosy.control_plane.apiserver.state.storage.encryption.kms import SEED_TTL_S, KmsProvider
 from argosy.control_plane.apiserver.state.storage.encryption.providers import DecryptionError, EncryptionError
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
-from argosy.host import Host, RealClock, RealDisk, SeededRng
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
-from argosy.wire.memory import MemoryNetwork
-from tests.clock import ManualClock
-from tests.scene import real_time, scene
+from tests.support.clock import ManualClock
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.apiserver.conftest import run_api_server
 from tests.unit.control_plane.apiserver.kms_plugin import KmsPlugin
 from tests.unit.control_plane.apiserver.metric_cases import metric_samples
@@ -427,7 +427,7 @@ async def test_unreachable_or_unhealthy_kms_plugin_is_reported(vault: KmsHarness
 @scene(real_time)
 async def test_secrets_are_encrypted_through_a_kms_plugin_on_a_unix_socket(*, tmp_path: Path) -> None:
     """This test connects to the plugin over real gRPC."""
-    from argosy.wire.grpc_network import GrpcNetwork
+    from argosy._wire.grpc_network import GrpcNetwork
 
     path, socket = tmp_path / "config.yaml", tmp_path / "kms.sock"
     kms = {"apiVersion": "v2", "name": "vault", "endpoint": f"unix://{socket}", "timeout": "3s"}

@@ -7,6 +7,11 @@ import gc
 
 import pytest
 
+from argosy._base.host import SeededRng
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core.virtual import virtual_host
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Call, Code, Methods, RpcError
 from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.storage import etcd as etcd_client
@@ -14,12 +19,7 @@ from argosy.control_plane.apiserver.state.storage.encryption.transformer import 
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.store import Allocations, EtcdStorage, RevisionConflict
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import SeededRng
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core.virtual import virtual_host
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Code, Methods, RpcError
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 
 OBJECT = b'{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s","namespace":"default","uid":"%s"}}'
 

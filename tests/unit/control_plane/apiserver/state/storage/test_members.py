@@ -10,6 +10,13 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._base.pb import etcd_pb2 as pb
+from argosy._faults.simulation.core import virtual
+from argosy._wire import pki
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.memory import MemoryNetwork
+from argosy._wire.rpc import Call, Code, Methods, RpcError, Tls
 from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile, StoredEndpoints
@@ -17,14 +24,7 @@ from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.members import SYNC_INTERVAL_S, EtcdMemberSyncer
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import real_host
-from argosy.pb import etcd_pb2 as pb
-from argosy.simulation.core import virtual
-from argosy.wire import pki
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Code, Methods, RpcError, Tls
-from tests.scene import real_time, scene, virtual_time
+from tests.support.scene import real_time, scene, virtual_time
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 LIST = "/etcdserverpb.Cluster/MemberList"

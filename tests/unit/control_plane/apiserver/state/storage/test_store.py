@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
+from argosy._wire import memory as rpc_memory
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.storage import store as storage
-from argosy.wire import memory as rpc_memory
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.control_plane.apiserver.state.feeding_cases import MESSAGE_BYTES, PREFIX, FeederHarness, run_feeder
 
 OBJECT = b'{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s","namespace":"default","uid":"%s"}}'

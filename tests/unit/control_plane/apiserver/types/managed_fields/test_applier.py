@@ -7,10 +7,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.meta import copy
 from argosy.control_plane.apiserver.types.managed_fields.recorder import server_side_apply, update_managed_fields
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
-from argosy.objects.errors import ApiError
-from argosy.objects.meta import copy
 
 SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 DEPLOYMENT = SCHEMAS.for_kind("apps", "v1", "Deployment")

@@ -2,10 +2,10 @@
 
 import pytest
 
+from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.types.managed_fields import field_set_cache
 from argosy.control_plane.apiserver.types.managed_fields.recorder import update_managed_fields
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
-from argosy.objects import meta
 
 SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 

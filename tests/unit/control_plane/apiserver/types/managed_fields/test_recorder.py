@@ -3,9 +3,9 @@
 import json
 from typing import Any
 
+from argosy._kube.objects.meta import copy
 from argosy.control_plane.apiserver.types.managed_fields.recorder import update_managed_fields
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
-from argosy.objects.meta import copy
 
 SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 DEPLOYMENT = SCHEMAS.for_kind("apps", "v1", "Deployment")

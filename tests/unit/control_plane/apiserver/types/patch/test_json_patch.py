@@ -5,11 +5,11 @@ from typing import Any
 import orjson
 import pytest
 
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.meta import copy
 from argosy.control_plane.apiserver.types.patch import JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, parse_patch
 from argosy.control_plane.apiserver.types.patch.json_patch import MAX_OPERATIONS
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
-from argosy.objects.errors import ApiError
-from argosy.objects.meta import copy
 
 POD = SchemaRegistry(DefinitionCatalog.load()).for_kind("", "v1", "Pod")
 Obj = dict[str, Any]

@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.meta import copy
 from argosy.control_plane.apiserver.types.patch import strategic
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
-from argosy.objects.errors import ApiError
-from argosy.objects.meta import copy
 from tests.unit.characters import ANY_CHARACTER
 
 SCHEMAS = SchemaRegistry(DefinitionCatalog.load())

@@ -7,13 +7,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding
+from argosy._kube.objects.durations import format_go_duration_ns
+from argosy._kube.objects.errors import ApiError
 from argosy.control_plane.apiserver.types.decode.request_body import decode_body
 from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX, ProtobufError, decode_envelope, encode
 from argosy.control_plane.apiserver.types.protobuf.decoder import decode_message
-from argosy.objects.durations import format_go_duration_ns
-from argosy.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.protobuf_writer import bytes_field, envelope, varint, varint_field
 
 

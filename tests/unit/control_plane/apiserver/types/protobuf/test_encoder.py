@@ -10,8 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding, Message, ProtoField, json_fields
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding, Message, ProtoField, json_fields
+from argosy._kube.kinds import BUILTIN_KINDS
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.types.protobuf import (
     ProtobufError,
@@ -24,7 +25,6 @@ from argosy.control_plane.apiserver.types.protobuf import (
     wrap_list_item,
 )
 from argosy.control_plane.apiserver.types.protobuf.encoder import MAX_CACHED_PLANS
-from argosy.kinds import BUILTIN_KINDS
 
 UPSTREAM_RESPONSES_PATH = os.path.join(os.path.dirname(__file__), "protobuf_answers.jsonl")
 """One object per line, as kube-apiserver 1.36.2 returns it in JSON and in protobuf."""

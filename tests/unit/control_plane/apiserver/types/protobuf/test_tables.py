@@ -15,10 +15,10 @@ import pytest
 from google.protobuf import unknown_fields
 from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
 
-from argosy.api_types import messages
-from argosy.api_types.messages import FieldEncoding, Message, ProtoField
+from argosy._kube.api_types import messages
+from argosy._kube.api_types.messages import FieldEncoding, Message, ProtoField
+from argosy._kube.kinds import BUILTIN_KINDS
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.kinds import BUILTIN_KINDS
 from tests.unit.control_plane.apiserver.types.schema.all_versions import definitions_of_all_versions
 
 KUBECTLS = sorted(glob.glob("/usr/lib/google-cloud-sdk/bin/kubectl.1.3[0-3]"))

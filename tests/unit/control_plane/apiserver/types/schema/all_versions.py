@@ -3,7 +3,7 @@
 from functools import cache
 from unittest import mock
 
-from argosy import versions
+from argosy._kube import versions
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog
 
 

@@ -7,12 +7,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy._kube.kinds import BUILTIN_KINDS
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.meta import copy
+from argosy._kube.versions import VERSIONS
 from argosy.control_plane.apiserver.types.schema import CompiledSchema, DefinitionCatalog, SchemaRegistry
 from argosy.control_plane.apiserver.types.schema.types import ScalarType, SchemaType, TypeKind
-from argosy.kinds import BUILTIN_KINDS
-from argosy.objects.errors import ApiError
-from argosy.objects.meta import copy
-from argosy.versions import VERSIONS
 from tests.unit.characters import ANY_CHARACTER
 
 SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
@@ -232,7 +232,7 @@ def test_unknown_kinds_are_refused_by_name() -> None:
 
 
 def test_catalog_loads_only_definitions_reachable_from_its_kinds() -> None:
-    from argosy.kinds.kind import Kind
+    from argosy._kube.kinds.kind import Kind
 
     small = DefinitionCatalog.load([Kind("apps", "v1", "Deployment", "deployments", "deployment", True)])
     assert "io.k8s.api.core.v1.PodSpec" in small.definitions

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.kinds.core.config_map import CONFIG_MAP
 from argosy.control_plane.apiserver.types.schema import metadata
-from argosy.kinds.core.config_map import CONFIG_MAP
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     CONFIG_MAPS,
     MERGE_PATCH_HEADERS,

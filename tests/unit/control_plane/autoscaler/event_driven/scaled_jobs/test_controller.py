@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from argosy.objects import conditions, meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import CPU, start_controllers
 from tests.unit.control_plane.controllers.world import World, pod, run, template
 

@@ -2,12 +2,12 @@
 
 from typing import Any
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, run_controllers
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController
-from argosy.controller import Context, run_controllers
-from argosy.objects import conditions, meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.queues import FakeQueues
 from tests.unit.control_plane.controllers.world import World, deployment, run
 

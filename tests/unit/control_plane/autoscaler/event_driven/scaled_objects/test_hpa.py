@@ -2,9 +2,9 @@
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from tests.scene import scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
     REDIS,
     get_condition,

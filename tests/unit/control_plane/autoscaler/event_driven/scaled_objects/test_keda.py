@@ -6,17 +6,17 @@ from typing import Any, ClassVar
 
 import pytest
 
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.times import rfc3339, rfc3339_micro
+from argosy._kube.objects.types import JsonObject
+from argosy._sdk.controllers.controller import Context, run_controllers
+from argosy._wire.http import HttpClient, MemoryHttpClient, Request, Response
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController, connect_to_hpa_controller
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
-from argosy.controller import Context, run_controllers
-from argosy.objects import conditions, meta
-from argosy.objects.times import rfc3339, rfc3339_micro
-from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, MemoryHttpClient, Request, Response
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.queues import FakeQueues
 from tests.unit.control_plane.autoscaler.horizontal.test_controller import FakeMetrics, autoscaler, backdate_pods
 from tests.unit.control_plane.controllers.world import World, deployment, run

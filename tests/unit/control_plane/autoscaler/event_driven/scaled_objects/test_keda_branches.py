@@ -2,9 +2,9 @@
 
 import pytest
 
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
     PROMETHEUS,
     REDIS,

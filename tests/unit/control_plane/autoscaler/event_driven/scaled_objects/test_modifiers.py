@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from argosy._kube.objects.types import JsonObject
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
     REDIS,
     get_condition,

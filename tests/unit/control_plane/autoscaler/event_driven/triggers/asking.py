@@ -14,14 +14,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
+from argosy._base.host import real_host
+from argosy._servers.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
+from argosy._wire import pki
+from argosy._wire.http import HttpClient, StreamHttpClient
+from argosy._wire.http2.network import Http2Network
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import ResolvedParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.registry import parse_triggers
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import EventSource, MetricReading, PollContext
-from argosy.host import real_host
-from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
-from argosy.wire import pki
-from argosy.wire.http import HttpClient, StreamHttpClient
-from argosy.wire.http2.network import Http2Network
 
 SERVER_HOST = "server.default.svc"
 """The host name in the server certificates."""

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
     REDIS,
     authentication,

@@ -6,10 +6,10 @@ from collections.abc import AsyncIterator
 import grpc
 import pytest
 
+from argosy._base.pb import external_scaler_pb2 as pb
+from argosy._wire.rpc import Call, Methods
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
-from argosy.pb import external_scaler_pb2 as pb
-from argosy.wire.rpc import Call, Methods
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
     replicas,
     scaled_object,

@@ -12,7 +12,7 @@ from aiokafka.protocol import admin, commit, coordination, offset
 from aiokafka.protocol import metadata as of_cluster
 
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
     SERVER_HOST,

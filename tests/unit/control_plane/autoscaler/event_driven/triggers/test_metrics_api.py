@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
+from argosy._wire.http import MemoryHttpClient, Request, Response
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
-from argosy.wire.http import MemoryHttpClient, Request, Response
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CLIENT,
     SERVER_HOST,

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
-from tests.ports import free_ports
-from tests.programs import require_program
-from tests.scene import real_time, scene
+from tests.support.ports import free_ports
+from tests.support.programs import require_program
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
     CLIENT,

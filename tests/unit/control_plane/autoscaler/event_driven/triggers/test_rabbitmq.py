@@ -9,10 +9,10 @@ from typing import Any
 import aiormq
 import pytest
 
+from argosy._wire.http import MemoryHttpClient, Request, Response
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
-from argosy.wire.http import MemoryHttpClient, Request, Response
-from tests.ports import free_ports
-from tests.scene import real_time, scene
+from tests.support.ports import free_ports
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
     CLIENT,

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from redis.asyncio import SSLConnection
 
+from argosy._base.host import real_host
+from argosy._wire import pki
 from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger, fetch_key_length
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
@@ -17,9 +19,7 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     TriggerReadError,
     guard_server_call,
 )
-from argosy.host import real_host
-from argosy.wire import pki
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 
 KINDS = {"jobs": (b"+list", b"LLEN"), "names": (b"+zset", b"ZCARD"), "text": (b"+string", b"")}
 PASSWORD = "hush"

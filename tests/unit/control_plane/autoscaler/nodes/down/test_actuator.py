@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import meta
 from argosy.control_plane.autoscaler.nodes.down.drain import DAEMONSET_POD_ANNOTATION
 from argosy.control_plane.autoscaler.nodes.down.removal import DELAY_DELETION_PREFIX
 from argosy.control_plane.autoscaler.nodes.taints import CORDONED_WITH_ANNOTATION, TO_BE_DELETED_TAINT
-from argosy.objects import meta
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, gpu_group, group, run
 
 FAST_SCALE_DOWN = {"scale_down_unneeded_time": 20, "scale_down_delay_after_add": 0}

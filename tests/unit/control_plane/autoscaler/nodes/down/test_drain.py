@@ -2,12 +2,12 @@
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.times import rfc3339
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.down import drain
 from argosy.control_plane.autoscaler.nodes.down.drain import BlockingReason, PdbTracker
-from argosy.objects import meta
-from argosy.objects.times import rfc3339
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import NOW, SETTINGS, make_pdb, pod
 
 

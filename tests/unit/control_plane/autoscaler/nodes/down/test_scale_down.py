@@ -2,13 +2,13 @@
 
 import pytest
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.down import scale_down
 from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import NOW, SETTINGS, group, make_pdb, node, pod
 
 

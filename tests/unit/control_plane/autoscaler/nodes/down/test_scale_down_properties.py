@@ -7,6 +7,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.down import scale_down
@@ -15,7 +16,6 @@ from argosy.control_plane.autoscaler.nodes.down.scale_down import RemovalsInProg
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
 from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import group, node, pod
 
 pytest.importorskip("numpy")

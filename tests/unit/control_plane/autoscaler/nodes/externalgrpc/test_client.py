@@ -6,6 +6,9 @@ import struct
 
 import pytest
 
+from argosy._base.pb import externalgrpc_pb2 as pb
+from argosy._kube.objects import meta
+from argosy._wire.rpc import Code, RpcError
 from argosy.control_plane.apiserver.types.protobuf import encode_raw
 from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint
 from argosy.control_plane.apiserver.types.protobuf.wire import length_delimited as part
@@ -16,10 +19,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     InstanceState,
     read_provider_snapshot,
 )
-from argosy.objects import meta
-from argosy.pb import externalgrpc_pb2 as pb
-from argosy.wire.rpc import Code, RpcError
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.externalgrpc_pair import connect_provider
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, run
 

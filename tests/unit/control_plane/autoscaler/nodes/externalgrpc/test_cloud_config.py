@@ -4,16 +4,16 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base.host import real_host
+from argosy._wire import pki
+from argosy._wire.http2.network import Http2Network
+from argosy._wire.rpc import Tls
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.externalgrpc import cloud_config, service
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
 from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, read_provider_snapshot
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.host import real_host
-from argosy.wire import pki
-from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
-from tests.scene import real_time, scene
+from tests.support.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.nodes_world import group
 
 

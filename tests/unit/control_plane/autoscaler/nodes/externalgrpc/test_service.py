@@ -5,6 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from argosy._base.pb import externalgrpc_pb2 as pb
+from argosy._wire.rpc import Call
 from argosy.control_plane.autoscaler.nodes.externalgrpc import messages, service
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
 from argosy.control_plane.autoscaler.nodes.provider import (
@@ -13,9 +15,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     ProviderError,
     read_provider_snapshot,
 )
-from argosy.pb import externalgrpc_pb2 as pb
-from argosy.wire.rpc import Call
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.externalgrpc_pair import connect_provider
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, PricedProvider, group, pod, run
 

@@ -7,7 +7,7 @@ import pytest
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.up.balancing import NodeShape, are_shapes_similar, distribute_nodes
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, pod, run
 
 ZONE = "topology.kubernetes.io/zone"

@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
+from argosy._base.host import SeededRng
 from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.up import expanders, price, priority
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption
-from argosy.host import SeededRng
-from tests.scene import scene, virtual_time
+from tests.support.scene import scene, virtual_time
 from tests.unit.control_plane.autoscaler.externalgrpc_pair import connect_provider
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, PricedProvider, gpu_group, group, run
 

@@ -4,14 +4,14 @@ from typing import Any
 
 import pytest
 
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, build_daemon_pods, node_from_template
 from argosy.control_plane.autoscaler.nodes.up import scale_up
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ScaleUpCandidate, ScaleUpPlan
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import NOW, SETTINGS, group, node, pod
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.up.templates import TemplateChooser
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS, NodesWorld, group, node, run
 
 GPU = "nvidia.com/gpu"

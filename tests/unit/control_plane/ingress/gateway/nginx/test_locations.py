@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from argosy.objects.types import JsonObject
+from argosy._kube.objects.types import JsonObject
 from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, Backend, certificate, exchange
 from tests.unit.control_plane.ingress.gateway.front import FIRST_GATEWAY_IP, GatewayHarness
 from tests.unit.control_plane.ingress.gateway.world import backend, listener, pairs, path, route_filter, rule

@@ -9,8 +9,8 @@ import ssl
 import aiohttp
 import pytest
 
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import (
     GROUP,
     PATH,

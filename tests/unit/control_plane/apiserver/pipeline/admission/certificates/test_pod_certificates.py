@@ -7,11 +7,11 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from argosy.base import pem
+from argosy._base import pem
+from argosy._kube.objects import meta
 from argosy.node_agent.volumes.certificates.keys import generate_key_and_request
-from argosy.objects import meta
-from tests.pod_signer import SIGNER, PodSigner, certificate_request, certificate_source, outcome
-from tests.scene import scene
+from tests.support.pod_signer import SIGNER, PodSigner, certificate_request, certificate_source, outcome
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, client_with_rules, pod, register_node
 
 GROUP = "certificates.k8s.io"

@@ -2,9 +2,9 @@
 
 import pytest
 
-from argosy.base import pem
-from tests.pod_signer import SIGNER, new_ca, trust_bundle
-from tests.scene import scene
+from argosy._base import pem
+from tests.support.pod_signer import SIGNER, new_ca, trust_bundle
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, client_with_rules, register_node
 
 GROUP = "certificates.k8s.io"

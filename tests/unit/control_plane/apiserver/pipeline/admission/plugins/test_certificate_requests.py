@@ -5,8 +5,8 @@ from __future__ import annotations
 import base64
 from base64 import b64encode
 
-from argosy.wire import pki
-from tests.scene import scene
+from argosy._wire import pki
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, client_with_rules, make_object
 
 

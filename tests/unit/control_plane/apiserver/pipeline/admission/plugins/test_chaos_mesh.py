@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from argosy.chaos_mesh import api as mesh
-from argosy.chaos_mesh.crds import CRDS
-from argosy.chaos_mesh.workflows import nodes
-from argosy.objects import meta
-from tests.unit.argosy.chaos_mesh.manifests import (
+from argosy._kube.chaos_mesh import api as mesh
+from argosy._kube.chaos_mesh.crds import CRDS
+from argosy._kube.chaos_mesh.workflows import nodes
+from argosy._kube.objects import meta
+from tests.unit.argosy._kube.chaos_mesh.manifests import (
     DELAY,
     WEB,
     chaos_object,

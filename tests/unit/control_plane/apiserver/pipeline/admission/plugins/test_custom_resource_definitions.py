@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import MERGE_PATCH_HEADERS
 from tests.unit.control_plane.apiserver.crd_cases import make_crd
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 TOLERATIONS = [

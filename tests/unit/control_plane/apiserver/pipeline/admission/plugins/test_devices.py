@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 
 ADMIN = (
     "admin access to devices requires the `resource.kubernetes.io/admin-access: true` label on the containing "

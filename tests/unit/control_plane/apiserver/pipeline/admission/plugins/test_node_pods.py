@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, grant_to_nodes, pod, register_node
 
 MIRROR = "kubernetes.io/config.mirror"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, grant_to_nodes, make_object, register_node
 
 DEVICES = "resource.k8s.io"

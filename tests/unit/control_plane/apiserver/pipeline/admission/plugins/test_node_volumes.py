@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.volumes.local_path import build_persistent_volume
-from argosy.objects import meta, storage
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import make_pvc
 
 

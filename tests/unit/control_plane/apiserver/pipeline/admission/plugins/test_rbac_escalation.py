@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import (
     RBAC,
     assert_rejected,

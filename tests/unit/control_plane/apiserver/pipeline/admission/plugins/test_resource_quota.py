@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from argosy.objects.errors import ApiError
-from tests.scene import scene
+from argosy._kube.objects.errors import ApiError
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map
 
 

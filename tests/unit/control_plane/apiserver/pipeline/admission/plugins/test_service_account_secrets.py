@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from argosy._sdk.resource import PatchType
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 
 Obj = dict[str, Any]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver import crd_cases
 from tests.unit.control_plane.apiserver.api_cases import config_map
 from tests.unit.control_plane.apiserver.policy_cases import GROUP, RULE, assert_rejected, install_policies

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from tests.scene import scene
+from tests.support.scene import scene
+from tests.support.waiting import wait_until
 from tests.unit.control_plane.apiserver.crd_cases import make_crd
 from tests.unit.control_plane.apiserver.policy_cases import RULE, policy, type_check_status
-from tests.waiting import wait_until
 
 LIMIT = {"apiVersion": "v1", "kind": "ConfigMap"}
 DEPLOYMENTS = {"operations": ["*"], "apiGroups": ["apps"], "apiVersions": ["v1"], "resources": ["deployments"]}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from argosy._kube.objects import snapshots
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_validation import NO_AUDIT_LOG_WARNING
-from argosy.objects import snapshots
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver import crd_cases
 from tests.unit.control_plane.apiserver.api_cases import config_map
 from tests.unit.control_plane.apiserver.policy_cases import (

@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map
 from tests.unit.control_plane.apiserver.https_server import LoopbackHttp, expose_as_service, https_server
 from tests.unit.control_plane.apiserver.webhook_cases import (

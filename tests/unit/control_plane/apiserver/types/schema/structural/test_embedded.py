@@ -7,7 +7,7 @@ import pytest
 from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
 from argosy.control_plane.apiserver.types.schema.structural import embedded
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import GROUP, cron_tab_client, establish_crd, make_crd, version
 

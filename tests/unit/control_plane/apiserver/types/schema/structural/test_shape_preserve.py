@@ -6,12 +6,12 @@ import copy
 
 import pytest
 
+from argosy._sdk.resource import PatchType
 from argosy.control_plane.apiserver.pipeline.crd import custom_openapi
 from argosy.control_plane.apiserver.pipeline.crd.versions import compile_crd_versions
 from argosy.control_plane.apiserver.types.schema.structural import prune_and_default
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
-from argosy.sdk.resource import PatchType
-from tests.scene import scene
+from tests.support.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import GROUP, establish_crd, make_crd, version
 

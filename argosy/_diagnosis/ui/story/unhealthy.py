@@ -1,0 +1,100 @@
+"""Finds which objects are unhealthy or not ready, and why, by running `argosy._diagnosis.why` at selected moments of
+a recording.
+
+Large clusters are diagnosed at fewer moments, but always at the test's failure. The further moments are those at
+which an object fails or recovers, nodes first.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy._diagnosis import why
+from argosy._diagnosis.ui.story.tracks import ObjectTracker, TrackedObject
+from argosy._diagnosis.why.rules.phrases import format_object_name
+from argosy._kube.objects.types import JsonObject
+
+MAX_OBJECTS_PER_SAMPLE: Final = 40
+MAX_SAMPLES: Final = 400
+MAX_OBJECTS_EXAMINED: Final = 50_000
+"""The total number of objects to examine over all moments, so a larger cluster gets fewer moments."""
+
+
+@dataclass(frozen=True)
+class UnhealthyObject:
+    """An object that `argosy._diagnosis.why` found unhealthy, with the diagnosis and the object that is to blame."""
+
+    track: TrackedObject
+    culprit: TrackedObject
+    """The subject of the first finding: the object itself or something that it depends on."""
+    finding: why.Finding
+
+    @property
+    def cause(self) -> str:
+        """The diagnosis text from `argosy._diagnosis.why`. A leading "it" in that text refers to the `culprit`
+        object.
+        """
+        return self.finding.cause.removesuffix(" (see above)")
+
+    @property
+    def title(self) -> str:
+        """The cause as a standalone sentence, with a leading "it" replaced by the culprit's kind and name."""
+        named = re.sub(r"^it\b", lambda _: f"{self.culprit.kind} {self.culprit.name}", self.cause)
+        return named[:1].upper() + named[1:]
+
+    def as_json(self) -> JsonObject:
+        """Return the diagnosis in the web UI's JSON format, with the IDs of the object and of the one to blame."""
+        details = {"subject": self.finding.subject, "cause": self.cause, "evidence": "\n".join(self.finding.evidence)}
+        return {"object": self.track.id, "culprit": self.culprit.id, **details}
+
+
+def choose_sample_times(times: Sequence[float], objects: int) -> set[float]:
+    """Choose the moments at which to diagnose the cluster, from the `times` at which objects changed.
+
+    The more `objects` there are, the fewer are chosen. Half are evenly spaced by index, to cover bursts. The others
+    are the last in each of equal time intervals, to cover the calm after a burst.
+    """
+    half = _count_half_of_samples(objects)
+    if len(times) <= 2 * half:
+        return set(times)
+    stretch = (times[-1] - times[0]) / half
+    return {*times[:: math.ceil(len(times) / half)], *{math.floor(t / stretch): t for t in times}.values()}
+
+
+def choose_failure_times(failures: Iterable[tuple[float, str]], objects: int) -> set[float]:
+    """Choose further moments, from the time and kind of each change that made an object fail or recover.
+
+    Without them, the web UI would say that everything is ready until the next sample. If there are too many, those of
+    nodes are kept, which explain the most, and then the earliest.
+    """
+    ranked = sorted((kind != "Node", t) for t, kind in failures)
+    return {t for _, t in ranked[: _count_half_of_samples(objects)]}
+
+
+def _count_half_of_samples(objects: int) -> int:
+    return max(3, min(MAX_SAMPLES, MAX_OBJECTS_EXAMINED // max(objects, 1)) // 2)
+
+
+def find_unhealthy_objects(snapshot: why.Snapshot, tracks: ObjectTracker) -> list[UnhealthyObject]:
+    """Return the unhealthy objects in a snapshot, most likely cause first. `tracks` must match its time."""
+    explanations = why.unwell(snapshot)
+    if not explanations:
+        return []
+    subjects = [each.subject for each in explanations] + [each.findings[0].subject for each in explanations]
+    names = {subject.partition("/")[2] for subject in subjects}
+    named = {
+        (track.namespace, format_object_name(track.body)): track
+        for track in tracks.all
+        if track.name in names and track.body is not None
+    }
+    found = []
+    for each in explanations:
+        if track := named.get((each.namespace, each.subject)):
+            first = each.findings[0]
+            culprit = named.get((each.namespace, first.subject)) or named.get(("", first.subject))
+            found.append(UnhealthyObject(track, culprit or track, first))
+    return found

@@ -1,0 +1,212 @@
+"""Explains why a ResourceClaim gets no devices, and which claims keep a pod from being scheduled.
+
+The scheduler reports only how many nodes had no devices, so this module reruns its allocator, request by request.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from argosy._diagnosis.why.explanation import Finding, FindingReason
+from argosy._diagnosis.why.rules.phrases import (
+    RuleResult,
+    format_list,
+    format_object_name,
+    kubectl_command,
+    last_event_message,
+    pluralize,
+    suggest_names,
+    suggest_recreate,
+)
+from argosy._diagnosis.why.snapshot import Snapshot
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling import resources
+from argosy._kube.scheduling.devices import allocation, allocator, claims, extended, requests
+from argosy._kube.scheduling.devices.pools import DeviceId, Pool, PoolIndex, device_id
+from argosy._kube.scheduling.devices.usage import DeviceUsage
+
+RESOURCE_CLAIM_KIND: Final = "ResourceClaim"
+MAX_ALLOCATOR_STEPS: Final = 20_000
+STATE_OVERLAPPED: Final = "overlapped by partitions in use"
+STATE_FREE: Final = "free"
+
+
+def _evaluate(text: str, driver: str, device: JsonObject) -> bool | str:
+    """Evaluate a CEL device selector. Raises ImportError if only the client is installed."""
+    from argosy._kube.cel import devices
+
+    return devices.match_device(text, driver, device)
+
+
+def diagnose_pod_resource_claims(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    """Return the ResourceClaim problems of an unscheduled pod."""
+    namespace, found = meta.namespace(pod), list[Finding]()
+    for entry in claims.pod_resource_claims(pod):
+        claim = snapshot.get(RESOURCE_CLAIM_KIND, namespace, entry.claim_name or "")
+        if entry.claim_name is None:
+            found += _claim_not_created(snapshot, pod, entry)
+        elif claim is not None and meta.is_deleting(claim):
+            next_step = (
+                "recreate the ResourceClaim once its other pods are gone",
+                kubectl_command(snapshot, "describe", claim),
+            )
+            cause = f"its ResourceClaim {entry.claim_name} is being deleted"
+            found.append(Finding(FindingReason.MISSING, format_object_name(pod), cause, (), *next_step))
+        elif claim is not None:
+            found += diagnose_resource_claim(snapshot, claim).findings
+        elif snapshot.is_known_missing(RESOURCE_CLAIM_KIND, namespace, entry.claim_name):
+            found.append(_absent(snapshot, pod, RESOURCE_CLAIM_KIND, entry.claim_name))
+    extended_resources = [
+        name for name in resources.pod_requests(pod) if "/" in name and not snapshot.max_allocatable.get(name)
+    ]
+    classes = extended.device_classes_by_resource(snapshot.list_objects("DeviceClass")) if extended_resources else {}
+    if own := {name: classes[name] for name in extended_resources if name in classes}:
+        found += _unallocated(snapshot, extended.build_extended_claim(pod, own)[0], pod)
+    return found
+
+
+def _absent(snapshot: Snapshot, obj: JsonObject, kind: str, name: str) -> Finding:
+    namespace = "" if kind == "DeviceClass" else meta.namespace(obj)
+    evidence = (suggest_names(name, snapshot.list_names(kind, namespace)),)
+    next_step = "create it, or fix the name", snapshot.kubectl_command(namespace, "get", kind.lower())
+    return Finding(
+        FindingReason.MISSING, format_object_name(obj), f"its {kind} {name} does not exist", evidence, *next_step
+    )
+
+
+def _claim_not_created(snapshot: Snapshot, pod: JsonObject, entry: claims.PodResourceClaim) -> Iterator[Finding]:
+    if snapshot.is_known_missing("ResourceClaimTemplate", meta.namespace(pod), entry.template_name):
+        yield _absent(snapshot, pod, "ResourceClaimTemplate", entry.template_name)
+    elif said := last_event_message(snapshot, pod, "FailedResourceClaimCreation"):
+        reason = FindingReason.QUOTA if "quota" in said else FindingReason.REFUSED
+        next_step = "fix the error above", kubectl_command(snapshot, "describe", pod)
+        yield Finding(
+            reason, format_object_name(pod), f"its ResourceClaim {entry.name} cannot be created", (said,), *next_step
+        )
+
+
+def diagnose_resource_claim(snapshot: Snapshot, claim: JsonObject) -> RuleResult:
+    """Diagnose a ResourceClaim: report why it has no devices allocated, or why they are not attached yet."""
+    if claims.allocation(claim) is None:
+        found = _unallocated(snapshot, claim, claim)
+        return RuleResult("pending", found) if found else RuleResult("pending until a pod that uses it is scheduled")
+    results = claims.allocation_results(claims.allocation(claim))
+    summary = f"it has {format_list('/'.join(device_id(result)) for result in results) or 'no devices'}"
+    if awaited := allocation.pending_binding_conditions(claim):
+        drivers = format_list(
+            dict.fromkeys(result["driver"] for result in results if result.get("bindingConditions"))
+        )
+        evidence = (allocation.binding_failure_message(claim), f"{drivers} has not reported {format_list(awaited)}")
+        next_step = "if this persists, check that driver", kubectl_command(snapshot, "describe", claim)
+        cause = "its devices are not attached yet"
+        return RuleResult(
+            summary, [Finding(FindingReason.UNSCHEDULABLE, format_object_name(claim), cause, evidence, *next_step)]
+        )
+    return RuleResult(summary)
+
+
+def _inventory(snapshot: Snapshot) -> tuple[list[Sequence[Pool]], requests.AllocationContext]:
+    """Return the device pools that each node can use, and what is allocated already."""
+    pools, usage = PoolIndex(), DeviceUsage()
+    for each in snapshot.list_objects("DeviceTaintRule"):
+        pools.put_rule(each)
+    for each in snapshot.list_objects("ResourceSlice"):
+        pools.put(each)
+    for each in snapshot.list_objects(RESOURCE_CLAIM_KIND):
+        usage.set_claim_results(meta.key(each), claims.allocation_results(claims.allocation(each)))
+    cluster = requests.AllocationContext(lambda name: snapshot.get("DeviceClass", "", name), usage, _evaluate)
+    return [
+        pools.pools_for_node(meta.name(node), meta.labels(node)) for node in snapshot.list_objects("Node")
+    ], cluster
+
+
+def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> list[Finding]:
+    """Return a finding if no node can supply a ResourceClaim's devices, or else an empty list.
+
+    The finding is reported against the object `owner`.
+    """
+    options = [option for request in requests.request_options(claim) for option in request]
+    for name in dict.fromkeys(option.class_name for option in options):
+        if snapshot.is_known_missing("DeviceClass", "", name):
+            return [_absent(snapshot, owner, "DeviceClass", name)]
+    known = [snapshot.has_fetched(kind) for kind in ("DeviceClass", "ResourceSlice", RESOURCE_CLAIM_KIND, "Node")]
+    if not all(known):
+        return []
+    views, cluster = snapshot.cached(("devices",), lambda: _inventory(snapshot))
+    try:
+        # Try every node, because an error on any node makes scheduling fail.
+        fits = snapshot.cached(
+            ("devices fit", repr(meta.spec(claim))),
+            lambda: sum(
+                allocator.allocate_devices([claim], view, cluster, MAX_ALLOCATOR_STEPS) is not None for view in views
+            ),
+        )
+        if not views or fits:
+            return []
+    except requests.AllocationError as error:
+        next_step = suggest_recreate(snapshot, owner, "fix the error above")
+        return [
+            Finding(
+                FindingReason.UNSCHEDULABLE,
+                format_object_name(owner),
+                "it cannot be allocated",
+                (str(error),),
+                *next_step,
+            )
+        ]
+    except (allocator.SearchLimitError, ImportError):
+        return []
+    advice = "request fewer devices, or free some; list the devices and the claims that hold them"
+    command = snapshot.kubectl_command("", "get", "resourceslices,resourceclaims", "-A")
+    evidence = snapshot.cached(
+        ("device evidence", repr(meta.spec(claim))), lambda: tuple(_evidence(claim, options, views, cluster))
+    )
+    cause = "no node has the devices that it requests"
+    return [Finding(FindingReason.UNSCHEDULABLE, format_object_name(owner), cause, evidence, advice, command)]
+
+
+def _evidence(
+    claim: JsonObject,
+    options: Sequence[requests.RequestOption],
+    views: Sequence[Sequence[Pool]],
+    cluster: requests.AllocationContext,
+) -> Iterator[str]:
+    if not any(views):
+        yield "no ResourceSlice publishes a device for any node: is the driver running?"
+        return
+    for pool in {pool.id: pool for view in views for pool in view if pool.state}.values():
+        yield f"the pool {'/'.join(pool.id)} is {pool.state}: {pool.state_detail}"
+    for option in options:
+        states, most = dict[DeviceId, str](), 0
+        for view in views:
+            own = {
+                each.device.id: _state(each, option, cluster.usage)
+                for each in requests.candidate_devices(claim, option, view, cluster)
+            }
+            states |= own
+            most = max(most, sum(state == STATE_FREE for state in own.values()))
+        counted = ", ".join(f"{number} {state}" for state, number in Counter(states.values()).most_common())
+        wanted = "all" if option.wants_all_devices else option.spec.get("count") or 1
+        line = f"request {option.name} needs {wanted} of class {option.class_name}; "
+        line += f"of {pluralize(len(states), 'device')}: {counted}" if states else "there are no devices"
+        yield line + (f"; at most {most} on one node" if most else "")
+    for constraint in requests.devices_spec(claim).get("constraints") or ():
+        same, distinct = constraint.get("matchAttribute"), constraint.get("distinctAttribute")
+        yield f"its devices must have {'the same' if same else 'distinct values of'} {same or distinct}"
+
+
+def _state(candidate: requests.CandidateDevice, option: requests.RequestOption, usage: DeviceUsage) -> str:
+    device = candidate.device
+    if candidate.unusable_reason == requests.TAINTED:
+        return f"tainted {(requests.first_untolerated_taint(device, option) or {}).get('key')}"
+    if candidate.unusable_reason or not device.consumed_counters or usage.is_used(device.id):
+        return candidate.unusable_reason or STATE_FREE
+    left = usage.remaining_counters(candidate.pool)
+    return (
+        STATE_FREE
+        if all(amount <= left[key] for key, amount in device.consumed_counters.items())
+        else STATE_OVERLAPPED
+    )

@@ -1,0 +1,270 @@
+"""Explains waits for a CSI driver: registration, attachment, and a PVC's expansion, modification or population."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from argosy._diagnosis.why.explanation import Finding, FindingReason
+from argosy._diagnosis.why.rules import node
+from argosy._diagnosis.why.rules.any_kind.warnings import last_change_s
+from argosy._diagnosis.why.rules.phrases import (
+    format_kind_name,
+    format_list,
+    format_object_name,
+    kubectl_command,
+    merge_patch_command,
+    suggest_names,
+    suggest_recreate,
+)
+from argosy._diagnosis.why.rules.progress.step import creation_s, describe_wait
+from argosy._diagnosis.why.snapshot import Snapshot, qualified_kind
+from argosy._kube.objects import conditions, meta, snapshots, storage
+from argosy._kube.objects.types import JsonObject
+from argosy._kube.scheduling.taints import OUT_OF_SERVICE
+
+PVC_KIND = "PersistentVolumeClaim"
+_CHECK_RESIZER = "its driver's resizer has begun this; if it lasts, read the resizer's log"
+
+
+def _all_pods(snapshot: Snapshot) -> str:
+    return snapshot.kubectl_command("", "get", "pods", "--all-namespaces", "-o", "wide")
+
+
+# Pods
+
+
+def diagnose_pod_csi_volumes(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    """Return the CSI problems of a pod that is scheduled but has not started."""
+    node_name, found = meta.spec(pod)["nodeName"], list[Finding]()
+    for name, driver, volume in _volumes(snapshot, pod):
+        if storage.CONTROLLER_ATTACH_ANNOTATION not in meta.annotations(snapshot.get("Node", "", node_name) or {}):
+            break  # A hollow node needs no driver.
+        finding = _unregistered(snapshot, pod, name, driver)
+        if finding is None and volume and storage.needs_attachment(snapshot.get("CSIDriver", "", driver)):
+            finding = _unattached(snapshot, pod, name, volume)
+        if finding is not None:
+            found.append(finding)
+    return found
+
+
+def _volumes(snapshot: Snapshot, pod: JsonObject) -> Iterator[tuple[str, str, JsonObject]]:
+    """Yield each CSI volume's name in the pod, its driver, and its PV, which is empty for an inline volume."""
+    for source in storage.used_volumes(pod):
+        claim = snapshot.get(PVC_KIND, meta.namespace(pod), storage.pod_pvc_name(pod, source) or "")
+        volume = snapshot.get("PersistentVolume", "", storage.bound_pv_name(claim or {})) or {}
+        if csi := source.get("csi") or storage.csi_source(volume):
+            yield source.get("name", ""), csi.get("driver", ""), volume
+
+
+def _unregistered(snapshot: Snapshot, pod: JsonObject, name: str, driver: str) -> Finding | None:
+    node_name = meta.spec(pod)["nodeName"]
+    names = [each["name"] for each in meta.spec(snapshot.get("CSINode", "", node_name) or {}).get("drivers") or ()]
+    if driver in names or not snapshot.has_fetched("CSINode", "", node_name):
+        return None
+    cause = f"its volume {name} needs the CSI driver {driver}, which is not registered on {node_name}"
+    evidence = (f"drivers registered on that node: {format_list(names) or 'none'}",)
+    advice = "install the driver, or check why its pod is not running on that node"
+    return Finding(FindingReason.STORAGE, format_object_name(pod), cause, evidence, advice, _all_pods(snapshot))
+
+
+def _attached_volume(attachment: JsonObject) -> list[str | None]:
+    return [(meta.spec(attachment).get("source") or {}).get("persistentVolumeName")]
+
+
+def _unattached(snapshot: Snapshot, pod: JsonObject, name: str, volume: JsonObject) -> Finding | None:
+    node_name, csi = meta.spec(pod)["nodeName"], meta.spec(volume)["csi"]
+    own = snapshot.get("VolumeAttachment", "", storage.attachment_name(csi["driver"], csi["volumeHandle"], node_name))
+    if own is None:
+        if storage.allows_multi_attach(volume):
+            return None
+        others = snapshot.index("VolumeAttachment", "", _attached_volume).get(meta.name(volume))
+        return _attached_elsewhere(snapshot, pod, name, volume, others[0]) if others else None
+    if meta.is_deleting(own):
+        return _attacher_finding(snapshot, pod, f"its volume {name} is still being detached from {node_name}", own)
+    if meta.status(own).get("attached"):
+        return None
+    return _attacher_finding(snapshot, pod, f"its volume {name} is not attached to {node_name}", own)
+
+
+def _attacher_finding(snapshot: Snapshot, pod: JsonObject, cause: str, attachment: JsonObject) -> Finding:
+    driver = meta.spec(attachment).get("attacher")
+    error = meta.status(attachment).get("detachError" if meta.is_deleting(attachment) else "attachError")
+    if error:
+        next_step = "fix the error above", kubectl_command(snapshot, "describe", attachment)
+        return Finding(
+            FindingReason.STORAGE, format_object_name(pod), cause, (f"{driver}: {error.get('message')}",), *next_step
+        )
+    requested = meta.metadata(attachment).get("deletionTimestamp") or meta.metadata(attachment).get(
+        "creationTimestamp"
+    )
+    evidence = (f"the attacher of {driver} has not responded to a request made {snapshot.format_age(requested)} ago",)
+    advice = "check that the attacher is running; a driver without one needs attachRequired: false in its CSIDriver"
+    return Finding(FindingReason.STORAGE, format_object_name(pod), cause, evidence, advice, _all_pods(snapshot))
+
+
+def _attached_elsewhere(
+    snapshot: Snapshot, pod: JsonObject, name: str, volume: JsonObject, attachment: JsonObject
+) -> Finding:
+    other = meta.spec(attachment)["nodeName"]
+    cause = f"its volume {name} is attached to {other} and can be attached to only one node"
+    if meta.is_deleting(attachment):
+        return _attacher_finding(snapshot, pod, cause, attachment)
+    if node.is_node_down(snapshot, other):
+        evidence = (f"{other} is down; a volume stays attached for six minutes after its pods are gone",)
+        command = snapshot.kubectl_command("", "taint", "node", other, f"{OUT_OF_SERVICE}=nodeshutdown:NoExecute")
+        return Finding(
+            FindingReason.STORAGE,
+            format_object_name(pod),
+            cause,
+            evidence,
+            "if that node is really powered off, mark it out of service",
+            command,
+        )
+    users = [
+        each for each in snapshot.pods_on_node(other) if storage.bound_pvc_key(volume) in storage.pod_pvc_keys(each)
+    ]
+    if not users:
+        next_step = "if this lasts, read that node's kubelet log", snapshot.argosy_command("logs", f"{other}/agent")
+        return Finding(
+            FindingReason.IN_PROGRESS,
+            format_object_name(pod),
+            cause,
+            (describe_wait(snapshot, creation_s(pod)), f"{other} has not unmounted it yet"),
+            *next_step,
+        )
+    advice = "stop that pod first; a Deployment with such a volume needs the Recreate strategy"
+    evidence = (f"it is used there by {format_list(map(format_object_name, users))}",)
+    return Finding(
+        FindingReason.STORAGE,
+        format_object_name(pod),
+        cause,
+        evidence,
+        advice,
+        kubectl_command(snapshot, "delete", users[0]),
+    )
+
+
+# Claims
+
+
+def diagnose_bound_pvc(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
+    """Return findings for a bound PVC's unfinished expansion or VolumeAttributesClass change."""
+    found = [_expansion_finding(snapshot, claim)] if storage.needs_expansion(claim) else []
+    wanted = meta.spec(claim).get("volumeAttributesClassName")
+    if wanted and wanted != meta.status(claim).get("currentVolumeAttributesClassName"):
+        found.append(_modification(snapshot, claim, wanted))
+    return found
+
+
+def _condition_message(claim: JsonObject, *types: str) -> str:
+    return next((str(each.get("message") or name) for name in types if (each := conditions.get(claim, name))), "")
+
+
+def _expansion_finding(snapshot: Snapshot, claim: JsonObject) -> Finding:
+    status, requested = meta.status(claim), meta.spec(claim)["resources"]["requests"]["storage"]
+    sizes = f"it requests {requested} and has {(status.get('capacity') or {}).get('storage')}"
+    state, waited = storage.resize_status(claim), describe_wait(snapshot, last_change_s(claim))
+    error = _condition_message(claim, "ControllerResizeError", "NodeResizeError")
+    if state == "ControllerResizeInfeasible":
+        smaller = merge_patch_command(snapshot, claim, {"spec": {"resources": {"requests": {"storage": "SIZE"}}}})
+        next_step = "request a smaller size that is still above its current capacity", smaller
+        return Finding(
+            FindingReason.STORAGE,
+            format_object_name(claim),
+            "its volume cannot be expanded to that size",
+            (sizes, error),
+            *next_step,
+        )
+    if conditions.is_true(claim, "FileSystemResizePending") and not error:
+        is_used = meta.name(claim) in snapshot.index("Pod", meta.namespace(claim), storage.pod_pvc_names)
+        advice = (
+            "the kubelet of the pod that uses it does that; if this lasts, see that pod's events"
+            if is_used
+            else ("start a pod that uses it, so that the kubelet resizes the file system")
+        )
+        cause = "its volume has been expanded, but its file system has not been resized yet"
+        return Finding(
+            FindingReason.IN_PROGRESS,
+            format_object_name(claim),
+            cause,
+            (sizes, waited),
+            advice,
+            kubectl_command(snapshot, "get", claim, "-w"),
+        )
+    if error:
+        next_step = "fix the error above", kubectl_command(snapshot, "describe", claim)
+        return Finding(
+            FindingReason.STORAGE,
+            format_object_name(claim),
+            "expanding its volume failed",
+            (sizes, error),
+            *next_step,
+        )
+    if state or conditions.is_true(claim, "Resizing"):
+        next_step = _CHECK_RESIZER, _all_pods(snapshot)
+        return Finding(
+            FindingReason.IN_PROGRESS,
+            format_object_name(claim),
+            "its volume is being expanded",
+            (sizes, waited),
+            *next_step,
+        )
+    next_step = "check that its driver's resizer is running", _all_pods(snapshot)
+    return Finding(
+        FindingReason.STORAGE,
+        format_object_name(claim),
+        "the expansion of its volume has not started",
+        (sizes,),
+        *next_step,
+    )
+
+
+def _modification(snapshot: Snapshot, claim: JsonObject, wanted: str) -> Finding:
+    kind = "VolumeAttributesClass"
+    if snapshot.is_known_missing(kind, "", wanted):
+        next_step = "create it, or fix volumeAttributesClassName", snapshot.kubectl_command("", "get", "vac")
+        cause = f"its {kind} {wanted} does not exist"
+        return Finding(
+            FindingReason.MISSING,
+            format_object_name(claim),
+            cause,
+            (suggest_names(wanted, snapshot.list_names(kind)),),
+            *next_step,
+        )
+    cause = f"its volume has not been modified to match {kind} {wanted}"
+    if error := _condition_message(claim, "ModifyVolumeError"):
+        next_step = "choose a class that the driver supports", kubectl_command(snapshot, "edit", claim)
+        return Finding(FindingReason.STORAGE, format_object_name(claim), cause, (error,), *next_step)
+    if meta.status(claim).get("modifyVolumeStatus"):
+        return Finding(
+            FindingReason.IN_PROGRESS,
+            format_object_name(claim),
+            cause,
+            (describe_wait(snapshot, last_change_s(claim)),),
+            _CHECK_RESIZER,
+            _all_pods(snapshot),
+        )
+    next_step = "check that its driver's resizer is running", _all_pods(snapshot)
+    return Finding(
+        FindingReason.STORAGE, format_object_name(claim), cause, ("the modification has not started",), *next_step
+    )
+
+
+def diagnose_volume_populator(snapshot: Snapshot, claim: JsonObject) -> Finding | None:
+    """Diagnose an unbound PVC whose data source needs a volume populator. Return None for other PVCs."""
+    source = meta.spec(claim).get("dataSourceRef") or {}
+    group, name, namespace = source.get("apiGroup") or "", source.get("name", ""), meta.namespace(claim)
+    if not source or (group, source.get("kind")) in (snapshots.PVC_SOURCE_KIND, snapshots.SNAPSHOT_SOURCE_KIND):
+        return None
+    kind = qualified_kind(f"{group}/v1", source.get("kind", ""))
+    if snapshot.is_known_missing(kind, namespace, name):
+        cause = f"its data source {format_kind_name(kind, name)} does not exist"
+        evidence = (suggest_names(name, snapshot.list_names(kind, namespace)),)
+        next_step = suggest_recreate(snapshot, claim, "create the data source, or fix dataSourceRef")
+        return Finding(FindingReason.MISSING, format_object_name(claim), cause, evidence, *next_step)
+    storage_class = snapshot.get("StorageClass", "", storage.pvc_class_name(claim)) or {}
+    if storage.waits_for_first_consumer(storage_class) and not storage.selected_node(claim):
+        return None
+    cause = f"no volume populator has populated it from {format_kind_name(kind, name)} yet"
+    advice = f"check that a populator for {source.get('kind')} is running; provisioners ignore such PVCs"
+    return Finding(FindingReason.STORAGE, format_object_name(claim), cause, (), advice, _all_pods(snapshot))

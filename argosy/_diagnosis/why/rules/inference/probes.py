@@ -1,0 +1,71 @@
+"""Describes a failing probe, and tells a probe that cannot reach its container from one that may just be wrong."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from argosy._diagnosis.why.rules.inference.suspects import LOOPBACK
+from argosy._diagnosis.why.rules.phrases import format_list
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+
+_LISTENING: Final = re.compile(r"listen|running on|serving|bound|started", re.IGNORECASE)
+_TIMEOUT: Final = re.compile(r"deadline exceeded|timed out|timeout", re.IGNORECASE)
+
+
+def _target(probe: JsonObject) -> JsonObject:
+    return probe.get("httpGet") or probe.get("tcpSocket") or probe.get("grpc") or {}
+
+
+def describe_probe(probe: JsonObject) -> str:
+    """Return a line of evidence that says what a probe does."""
+    target = _target(probe)
+    where = f"port {target.get('port')}" + (f" of {target['host']}" if target.get("host") else "")
+    if probe.get("httpGet"):
+        return f"the probe requests {target.get('path', '/')} on {where}"
+    if target:
+        return f"the probe connects to {where}"
+    # Arguments may hold a password.
+    command = (probe.get("exec") or {}).get("command")
+    return f"the probe runs {command[0]}" if command else ""
+
+
+def find_mistake(pod: JsonObject, container: JsonObject, probe: JsonObject) -> tuple[str, str] | None:
+    """Return why a probe can never reach its container and the advice, or None if it can."""
+    host, port = _target(probe).get("host", ""), _target(probe).get("port")
+    if LOOPBACK.search(host) and not meta.spec(pod).get("hostNetwork"):
+        why = f"its host {host} is the node, where the kubelet runs the probe, and not the pod"
+        return why, "remove host from the probe, and have the program listen on all addresses"
+    if isinstance(port, str) and port not in [each.get("name") for each in container.get("ports") or ()]:
+        return f"the container has no port named {port}", "use the port's number, or give a port that name"
+    return None
+
+
+def find_possible_mistakes(
+    container: JsonObject, kind: str, failure: str, log: Sequence[str]
+) -> Iterator[tuple[str, str]]:
+    """Yield the possible causes of the `failure` of a container's probe of one `kind`, each with its advice."""
+    probe = container.get(f"{kind}Probe") or {}
+    port, declared = _target(probe).get("port"), [each.get("containerPort") for each in container.get("ports") or ()]
+    if "connection refused" in failure:
+        if isinstance(port, int) and declared and port not in declared:
+            yield f"the probe's port is wrong: the container declares {format_list(declared)}", "probe that port"
+        if any(LOOPBACK.search(line) and _LISTENING.search(line) for line in log):
+            text = "the program listens only on localhost, as its log suggests, but the probe uses the pod's address"
+            yield text, "have it listen on all addresses"
+        if kind == "startup" or (kind == "liveness" and not container.get("startupProbe")):
+            allowed_s = probe.get("failureThreshold", 3) * probe.get("periodSeconds", 10)
+            allowed_s += probe.get("initialDelaySeconds", 0)
+            text = (
+                f"it needs more than the {allowed_s}s that the probe allows it to start, or listens on another port"
+            )
+            yield text, "give it a startupProbe that allows more time, or probe the port that it listens on"
+    elif "HTTP response to HTTPS client" in failure:
+        yield "the port serves plain HTTP", "remove scheme: HTTPS from the probe"
+    elif _TIMEOUT.search(failure):
+        text = f"it needs longer to respond than the probe's timeoutSeconds of {probe.get('timeoutSeconds', 1)}"
+        yield text, "raise timeoutSeconds"
+    elif re.search(r"statuscode: 40[13]", failure):
+        yield "that path needs credentials, which the kubelet does not send", "probe a path that needs none"

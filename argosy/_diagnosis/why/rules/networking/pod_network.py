@@ -1,0 +1,121 @@
+"""Explains why a node's pods have no network: a CNI plugin is missing, or the host blocks their traffic."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from argosy._diagnosis.why.explanation import Finding, FindingReason
+from argosy._diagnosis.why.rules.phrases import format_object_name, kubectl_command, suggest_spec_change
+from argosy._diagnosis.why.snapshot import Snapshot
+from argosy._kube.objects import conditions, meta
+from argosy._kube.objects.types import JsonObject
+from argosy._servers.pod_network import condition, third_party_cni
+
+CNI_CONFIG_DIR: Final = "/etc/cni/net.d"
+_FEATURE_BY_ENV_VAR: Final = {
+    "CALICO_IPV4POOL_IPIP": "IPIP",
+    "CALICO_IPV4POOL_VXLAN": "VXLAN",
+    "FELIX_WIREGUARDENABLED": "WireGuard",
+    "FELIX_BPFENABLED": "BPF",
+}
+"""The environment variables with which a CNI plugin's manifest enables a kernel feature."""
+_DISABLED_VALUES: Final = ("", "never", "off", "false")
+
+
+def is_cni_plugin_pod(pod: JsonObject) -> bool:
+    """Return whether the pod looks like a CNI plugin: it uses hostNetwork and has a hostPath in /etc/cni."""
+    paths = ((each.get("hostPath") or {}).get("path", "") for each in meta.spec(pod).get("volumes") or ())
+    return bool(meta.spec(pod).get("hostNetwork")) and any(path.startswith("/etc/cni") for path in paths)
+
+
+def explain_missing_cni(snapshot: Snapshot, node: JsonObject, evidence: tuple[str, ...]) -> Finding:
+    """Explain why a node is not Ready, given that it has no CNI configuration
+    (`third_party_cni.is_waiting_for_cni`).
+    """
+    for pod in filter(is_cni_plugin_pod, snapshot.pods_on_node(meta.name(node))):
+        cause = (
+            f"it has no pod network: {format_object_name(pod)} has not written a CNI configuration to "
+            f"{CNI_CONFIG_DIR}"
+        )
+        if conditions.is_true(pod, "Ready"):
+            return Finding(
+                FindingReason.NODE,
+                format_object_name(node),
+                cause,
+                evidence,
+                "read its log",
+                kubectl_command(snapshot, "logs", pod),
+            )
+        command = snapshot.argosy_command("why", format_object_name(pod), "-n", meta.namespace(pod))
+        return Finding(FindingReason.NODE, format_object_name(node), cause, evidence, "diagnose that pod", command)
+    cause = f"it has no pod network: no CNI plugin has written a configuration to {CNI_CONFIG_DIR}"
+    advice = "install a CNI plugin, such as flannel, Calico or Cilium; until then, only hostNetwork pods can start"
+    return Finding(
+        FindingReason.NODE,
+        format_object_name(node),
+        cause,
+        evidence,
+        advice,
+        snapshot.kubectl_command("", "apply", "-f", "MANIFEST"),
+    )
+
+
+def diagnose_node_network(snapshot: Snapshot, node: JsonObject) -> list[Finding]:
+    """Return why the node's pods cannot reach the network, as its kubelet reports it."""
+    findings = []
+    for cause, fix in condition.network_problems(node):
+        log = (
+            "read the proxy's log on the node",
+            snapshot.argosy_command("logs", f"{meta.name(node)}/proxy", "--tail", "20"),
+        )
+        next_step = ("run this on the node, as root", fix) if fix else log
+        findings.append(
+            Finding(
+                FindingReason.NODE,
+                format_object_name(node),
+                "its pods cannot reach the network",
+                (cause,),
+                *next_step,
+            )
+        )
+    return findings
+
+
+def diagnose_pod_connectivity(snapshot: Snapshot, pods: Iterable[JsonObject]) -> list[Finding]:
+    """Return why the nodes of these pods give them no network."""
+    names = {meta.spec(pod).get("nodeName", "") for pod in pods if not meta.spec(pod).get("hostNetwork")}
+    nodes = (snapshot.get("Node", "", name) for name in sorted(names - {""}))
+    return [finding for node in nodes if node for finding in diagnose_node_network(snapshot, node)]
+
+
+def find_unsupported_kernel_feature(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    """Return a finding if a CNI plugin's pod enables a feature that its node's kernel lacks."""
+    lacked = _missing_features(snapshot, pod)
+    for container in meta.spec(pod).get("containers") or ():
+        for variable in container.get("env") or ():
+            feature, value = _FEATURE_BY_ENV_VAR.get(variable.get("name")), str(variable.get("value") or "")
+            if feature in lacked and value.lower() not in _DISABLED_VALUES:
+                evidence = (
+                    f"{variable['name']} is {value}",
+                    f"the kernel lacks {third_party_cni.describe_feature(feature)}",
+                )
+                cause = f"it enables {feature}, which its node's kernel does not support"
+                next_step = suggest_spec_change(snapshot, pod, "disable that feature")
+                return [Finding(FindingReason.CANNOT_START, format_object_name(pod), cause, evidence, *next_step)]
+    return []
+
+
+def describe_missing_kernel_features(snapshot: Snapshot, pod: JsonObject) -> str:
+    """Return a phrase listing the kernel features that the pod's node lacks, or an empty string if there are none.
+
+    It serves as a hint when a CNI plugin's pod fails and the pod's spec does not show which features the plugin
+    needs.
+    """
+    lacked = _missing_features(snapshot, pod)
+    return f"its node's kernel lacks {', '.join(lacked)}" if lacked else ""
+
+
+def _missing_features(snapshot: Snapshot, pod: JsonObject) -> list[str]:
+    node = snapshot.get("Node", "", meta.spec(pod).get("nodeName", "")) if is_cni_plugin_pod(pod) else None
+    return third_party_cni.node_missing_features(node) if node else []

@@ -1,0 +1,323 @@
+"""Explains why a Service is unreachable: its selector, its pods, its ports or NetworkPolicies."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from functools import partial
+from typing import Final, TypeVar
+
+from argosy._diagnosis.why.explanation import Finding, FindingReason
+from argosy._diagnosis.why.names import NameIndex
+from argosy._diagnosis.why.rules import pod as pod_rules
+from argosy._diagnosis.why.rules import workload
+from argosy._diagnosis.why.rules.networking import dns, names, pod_network
+from argosy._diagnosis.why.rules.networking.policies import PortIngressPolicy
+from argosy._diagnosis.why.rules.phrases import (
+    RuleResult,
+    closest_name,
+    format_labels,
+    format_list,
+    format_object_name,
+    json_replace_command,
+    kubectl_command,
+    last_event_message,
+    pluralize,
+)
+from argosy._diagnosis.why.snapshot import Snapshot
+from argosy._kube.network_policy.policy import PolicyPort
+from argosy._kube.objects import endpoint_slice, load_balancer, meta, selectors
+from argosy._kube.objects.types import JsonObject
+
+_CONTROLLER: Final = "endpointslice-controller.k8s.io"
+_WORKLOADS: Final = ("Deployment", "StatefulSet", "DaemonSet")
+T = TypeVar("T")
+
+
+def selected_pods(snapshot: Snapshot, service: JsonObject) -> list[JsonObject]:
+    """Return the pods that match a Service's selector, other than those that have succeeded or failed."""
+    selector = meta.spec(service).get("selector")
+    pods = snapshot.select_pods(meta.namespace(service), selectors.from_labels(selector)) if selector else []
+    return _cached_per_selector(
+        snapshot, service, "pods", lambda: [pod for pod in pods if not pod_rules.is_finished(pod)]
+    )
+
+
+def _cached_per_selector(snapshot: Snapshot, service: JsonObject, what: Hashable, compute: Callable[[], T]) -> T:
+    """Return `compute()`, cached across the Services that select the same pods. `what` names the cached value."""
+    spec = meta.spec(service)
+    same = meta.namespace(service), format_labels(spec.get("selector") or {}), spec.get("publishNotReadyAddresses")
+    return snapshot.cached(("pods of a Service", *same, what), compute)
+
+
+def _declared(pod: JsonObject) -> list[JsonObject]:
+    spec = meta.spec(pod)
+    containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
+    return [port for container in containers for port in container.get("ports") or ()]
+
+
+def _target(port: JsonObject) -> int | str:
+    target: int | str = port.get("targetPort") or port.get("port", 0)
+    return target
+
+
+def _is_target(declared: JsonObject, port: JsonObject) -> bool:
+    is_named = _target(port) in (declared.get("name"), declared.get("containerPort"))
+    return is_named and declared.get("protocol", "TCP") == port.get("protocol", "TCP")
+
+
+def ingress_policy_for_port(snapshot: Snapshot, pod: JsonObject, port: JsonObject) -> PortIngressPolicy:
+    """Return the NetworkPolicy ingress rules for the pod port that this Service port targets."""
+    declared = next((each for each in _declared(pod) if _is_target(each, port)), {})
+    number = declared.get("containerPort") or (target if isinstance(target := _target(port), int) else 0)
+    return PortIngressPolicy(
+        snapshot, pod, PolicyPort(port.get("protocol", "TCP"), number, number, declared.get("name", ""))
+    )
+
+
+def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, manual_only: bool) -> bool | None:
+    """Return whether a Service has a ready endpoint, or None if its EndpointSlices have not been fetched.
+
+    With `manual_only`, the slices that the EndpointSlice controller manages are ignored, because they may be stale.
+    """
+    slices = snapshot.endpoint_slices(service)
+    if slices is None:
+        return None
+    kept = [
+        each
+        for each in slices
+        if not manual_only or meta.labels(each).get(endpoint_slice.MANAGED_BY_LABEL) != _CONTROLLER
+    ]
+    return any(endpoint_slice.is_ready(each) for piece in kept for each in piece.get("endpoints") or ())
+
+
+def diagnose_service(snapshot: Snapshot, service: JsonObject) -> RuleResult:
+    """Diagnose a Service by its selected pods and their readiness, its ports, its address and NetworkPolicies."""
+    spec = meta.spec(service)
+    if spec.get("type") == "ExternalName":
+        if wrong := names.find_wrong_external_name(snapshot, service):
+            return RuleResult("its name does not resolve", wrong)
+        return RuleResult(f"it is an alias for {spec.get('externalName')}, which is not probed", is_checked=False)
+    if meta.key(service) == "default/kubernetes":
+        return RuleResult("it is the API server's own Service")
+    if dns.is_builtin_service(snapshot, service):
+        return dns.diagnose_builtin_service(snapshot)
+    pods = selected_pods(snapshot, service)
+    has_endpoints = _has_endpoints(snapshot, service, manual_only=not pods)
+    if not pods:
+        if has_endpoints or (has_endpoints is None and not spec.get("selector")):
+            summary = "its endpoints are not selected pods, and are not probed"
+            return RuleResult(summary, _no_address(snapshot, service), is_checked=False)
+        labels = format_labels(spec.get("selector") or {})
+        if labels and not snapshot.has_fetched("Pod", meta.namespace(service), labels=labels):
+            return RuleResult("its pods could not be looked up", is_checked=False)
+        return RuleResult("it has no endpoints", _no_pods(snapshot, service))
+    takes_all = spec.get("publishNotReadyAddresses")
+    ready = _cached_per_selector(
+        snapshot, service, "ready", lambda: [pod for pod in pods if takes_all or pod_rules.is_ready(pod)]
+    )
+    summary = f"{len(ready)} of {pluralize(len(pods), 'backend pod')} ready"
+    found = [*_wrong_ports(snapshot, service, ready or pods), *_no_address(snapshot, service)]
+    found = found or _find_strangers(snapshot, service, pods)
+    port_policies = [ingress_policy_for_port(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
+    found += [closed for each in port_policies if (closed := each.find_blocked_port(service))]
+    found += _cached_per_selector(
+        snapshot, service, "cut off", lambda: pod_network.diagnose_pod_connectivity(snapshot, ready)
+    )
+    if not ready:
+        of_pods = _cached_per_selector(snapshot, service, "findings", lambda: pod_rules.diagnose_pods(snapshot, pods))
+        found += of_pods or [_not_yet(snapshot, service, "all its pods are terminating")]
+    elif has_endpoints is False and not found:
+        found.append(_not_yet(snapshot, service, "its endpoints have not been written yet"))
+    if found:
+        return RuleResult(summary, found, sounds_healthy=bool(ready))
+    notes = list(dict.fromkeys(each.describe_allowed_peers() for each in port_policies))
+    if unsure := [_target(each) for each in spec.get("ports") or () if not _is_served(ready[0], each)]:
+        notes.append(f"they do not declare port {format_list(unsure)}, so check that they listen there")
+    return RuleResult("; ".join(filter(None, [summary, *notes])))
+
+
+def _not_yet(snapshot: Snapshot, service: JsonObject, cause: str) -> Finding:
+    label = f"{endpoint_slice.SERVICE_NAME_LABEL}={meta.name(service)}"
+    command = snapshot.kubectl_command(meta.namespace(service), "get", "endpointslices", "-l", label, "--watch")
+    age = (f"it was created {snapshot.format_age(meta.metadata(service).get('creationTimestamp'))} ago",)
+    return Finding(FindingReason.IN_PROGRESS, format_object_name(service), cause, age, "watch its endpoints", command)
+
+
+def _no_address(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
+    spec = meta.spec(service)
+    if spec.get("type") != "LoadBalancer" or (meta.status(service).get("loadBalancer") or {}).get("ingress"):
+        return []
+    class_ = spec.get("loadBalancerClass")
+    message = f"it is handled by load balancer class {class_}" if class_ else ""
+    if not class_ and load_balancer.is_for_another_controller(service):
+        message = f"its annotation {load_balancer.AWS_TYPE_ANNOTATION} leaves it to the AWS Load Balancer Controller"
+    evidence = (message or last_event_message(snapshot, service, "SyncLoadBalancerFailed"),)
+    command = snapshot.kubectl_command(
+        meta.namespace(service), "port-forward", format_object_name(service), f":{spec['ports'][0]['port']}"
+    )
+    cause = "no load balancer has assigned it an address"
+    return [
+        Finding(
+            FindingReason.NO_CONTROLLER,
+            format_object_name(service),
+            cause,
+            evidence,
+            "in the meantime, reach it with port forwarding",
+            command,
+        )
+    ]
+
+
+def _probed(pod: JsonObject) -> list[int | str | None]:
+    probes = [
+        each.get(f"{kind}Probe") or {}
+        for each in meta.spec(pod).get("containers") or ()
+        for kind in ("readiness", "liveness")
+    ]
+    return [(probe.get(how) or {}).get("port") for probe in probes for how in ("httpGet", "tcpSocket", "grpc")]
+
+
+def _with_distinct_ports(pods: list[JsonObject]) -> list[JsonObject]:
+    """Return one pod for each combination of declared and probed ports."""
+    return list({repr((_declared(pod), _probed(pod))): pod for pod in pods}.values())
+
+
+def _is_served(pod: JsonObject, port: JsonObject) -> bool:
+    """Return whether the pod declares or probes the Service port's target."""
+    is_probed = isinstance(_target(port), int) and _target(port) in _probed(pod)
+    return is_probed or any(_is_target(each, port) for each in _declared(pod))
+
+
+def _port_text(declared: JsonObject) -> str:
+    name = f" ({declared['name']})" if declared.get("name") else ""
+    return f"{declared.get('containerPort')}/{declared.get('protocol', 'TCP')}{name}"
+
+
+def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]) -> list[Finding]:
+    """Return a finding for each targetPort of a Service that matches no port of its `pods`.
+
+    A pod may listen on ports that it does not declare. So a numeric targetPort is reported only if the pods declare
+    another port that the Service does not use, which suggests a mix-up.
+    """
+    ports, found = meta.spec(service).get("ports") or (), []
+    untargeted = [each for each in _declared(pods[0]) if not any(_is_target(each, port) for port in ports)]
+    distinct = _cached_per_selector(snapshot, service, "distinct", lambda: _with_distinct_ports(pods))
+    for at, port in enumerate(ports):
+        target = _target(port)
+        if any(_is_served(pod, port) for pod in distinct) or (isinstance(target, int) and not untargeted):
+            continue
+        what = (
+            "is not a port that its pods declare"
+            if isinstance(target, int)
+            else ("does not match any named port of its pods")
+        )
+        cause = f"its targetPort {target} {what}"
+        protocol = port.get("protocol", "TCP")
+        candidates = [each["containerPort"] for each in untargeted if each.get("protocol", "TCP") == protocol]
+        next_step = "fix its targetPort or its protocol", kubectl_command(snapshot, "edit", service)
+        if candidates:
+            next_step = (
+                f"if the pods listen on {candidates[0]}, use that as the targetPort",
+                json_replace_command(snapshot, service, f"/spec/ports/{at}/targetPort", candidates[0]),
+            )
+        evidence = (f"{format_object_name(pods[0])} declares {format_list(map(_port_text, _declared(pods[0])))}",)
+        found.append(Finding(FindingReason.PORT, format_object_name(service), cause, evidence, *next_step))
+    return found
+
+
+def _find_strangers(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]) -> list[Finding]:
+    """Return a finding if a Service also selects pods that have none of its named ports, and so get no traffic."""
+    ports = meta.spec(service).get("ports") or ()
+    if not ports or any(isinstance(_target(each), int) for each in ports):
+        return []
+    for pod in _cached_per_selector(snapshot, service, "distinct of all", lambda: _with_distinct_ports(pods)):
+        if not meta.is_deleting(pod) and not any(_is_served(pod, each) for each in ports):
+            cause = f"it also selects {format_object_name(pod)}, which has no port {format_list(map(_target, ports))}"
+            next_step = (
+                "narrow its selector, or name the port in that pod",
+                kubectl_command(snapshot, "edit", service),
+            )
+            return [Finding(FindingReason.SELECTOR, format_object_name(service), cause, (), *next_step)]
+    return []
+
+
+def _workloads_with(snapshot: Snapshot, namespace: str, selector: Mapping[str, str]) -> Iterator[JsonObject]:
+    """Yield the workloads in a namespace whose pod templates might match a Service's `selector`.
+
+    For speed, only the selector's least common label is checked, so the caller must check the other labels.
+    """
+    for kind in _WORKLOADS:
+        by_label = snapshot.index(kind, namespace, workload.template_labels)
+        yield from min((by_label.get(label, []) for label in selector.items()), key=len)
+
+
+def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
+    namespace, selector = meta.namespace(service), meta.spec(service).get("selector") or {}
+    if not selector:
+        cause = "it has no selector and no manually created EndpointSlice"
+        next_step = (
+            "set a selector that matches its pods",
+            snapshot.kubectl_command(namespace, "set", "selector", format_object_name(service), "KEY=VALUE"),
+        )
+        return [Finding(FindingReason.NO_ENDPOINTS, format_object_name(service), cause, (), *next_step)]
+    for each in _workloads_with(snapshot, namespace, selector):
+        if selector.items() <= workload.template_labels(each):
+            if meta.spec(each).get("replicas") != 0:
+                verdict = snapshot.cached(
+                    ("workload", format_object_name(each), namespace),
+                    partial(workload.diagnose_workload, snapshot, each),
+                )
+                found = list(verdict.findings)
+                return found or [_not_yet(snapshot, service, "it has no pods yet")]
+            next_step = "scale it up", kubectl_command(snapshot, "scale", each, "--replicas=1")
+            return [
+                Finding(
+                    FindingReason.NO_ENDPOINTS,
+                    format_object_name(service),
+                    f"{format_object_name(each)} is scaled to 0",
+                    (),
+                    *next_step,
+                )
+            ]
+    cause = f"its selector {format_labels(selector)} matches no pod"
+    next_step = (
+        "compare it with the pods' labels",
+        snapshot.kubectl_command(namespace, "get", "pods", "--show-labels"),
+    )
+    evidence = ""
+    if miss := _near_miss(snapshot, namespace, selector):
+        evidence = f"the closest match is {format_object_name(miss[0])}, with {format_labels(miss[1])}"
+        next_step = (
+            "if you meant that pod, select it",
+            kubectl_command(snapshot, "set selector", service, format_labels(miss[1])),
+        )
+    elif snapshot.has_fetched("Pod", namespace):  # Until then, a near miss may still avoid listing every namespace.
+        matching = snapshot.select_pods("", selectors.from_labels(selector))
+        if others := sorted({meta.namespace(pod) for pod in matching} - {namespace}):
+            evidence = f"pods in {format_list(others)} match it, but a Service selects only in its own namespace"
+    return [Finding(FindingReason.SELECTOR, format_object_name(service), cause, (evidence,), *next_step)]
+
+
+def _near_miss(
+    snapshot: Snapshot, namespace: str, selector: Mapping[str, str]
+) -> tuple[JsonObject, dict[str, str]] | None:
+    """Find a pod that a Service's `selector` almost matches, by correcting one key or value or by dropping one label.
+
+    Return (the pod, a corrected selector that matches it), or None if there is no such pod.
+    """
+    values = snapshot.pod_labels(namespace)
+    corrected = []
+    for key, value in selector.items():
+        rest = {each: selector[each] for each in selector if each != key}
+        known = snapshot.cached(("label values", namespace, key), partial(NameIndex, values.get(key, ())))
+        if near := closest_name(
+            value, [each for each in known.similar_candidates(value.lower()).values() if each != value]
+        ):
+            corrected.append(rest | {key: near})
+        corrected += [rest | {other: value} for other in values if other != key and value in values[other]]
+    corrected += [{each: selector[each] for each in selector if each != key} for key in selector]
+    for labels in filter(None, corrected):
+        for pod in snapshot.select_pods(namespace, selectors.from_labels(labels)):
+            if not pod_rules.is_finished(pod):
+                return pod, {key: meta.labels(pod)[key] for key in (*selector, *labels) if key in meta.labels(pod)}
+    return None

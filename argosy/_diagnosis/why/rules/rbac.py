@@ -1,0 +1,93 @@
+"""Explains why a role binding grants nothing, and why a pod's requests to the API server are forbidden."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from argosy._diagnosis.why.explanation import Finding, FindingReason
+from argosy._diagnosis.why.rules.phrases import (
+    RuleResult,
+    format_list,
+    format_object_name,
+    pluralize,
+    suggest_names,
+    suggest_recreate,
+)
+from argosy._diagnosis.why.snapshot import Snapshot
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+
+_DEFAULTS_LABEL: Final = "kubernetes.io/bootstrapping"
+_FORBIDDEN: Final = re.compile(
+    r'User "system:serviceaccount:(?P<namespace>[^:"]+):(?P<account>[^"]+)" cannot (?P<verb>\w+) resource '
+    r'"(?P<resource>[^"]+)" in API group "(?P<group>[^"]*)"(?: in the namespace "(?P<scope>[^"]+)")?'
+)
+
+
+def diagnose_binding(snapshot: Snapshot, binding: JsonObject) -> RuleResult:
+    """Diagnose a RoleBinding or ClusterRoleBinding by whether its role and ServiceAccounts exist."""
+    reference, subjects = binding.get("roleRef") or {}, binding.get("subjects") or ()
+    if missing := _find_missing_role(snapshot, binding):
+        return RuleResult("it grants nothing", missing)
+    found = []
+    # The default bindings name the accounts of optional components.
+    for namespace, name in () if _DEFAULTS_LABEL in meta.labels(binding) else _accounts(binding):
+        if snapshot.is_known_missing("ServiceAccount", namespace, name):
+            evidence = suggest_names(name, snapshot.list_names("ServiceAccount", namespace))
+            if elsewhere := snapshot.find_in_all_namespaces("ServiceAccount", name):
+                evidence = f"one with this name exists in namespace {format_list(map(meta.namespace, elsewhere))}"
+            cause = f"its ServiceAccount {name} does not exist in namespace {namespace}"
+            command = snapshot.kubectl_command(namespace, "create", "serviceaccount", name)
+            next_step = "fix the subject, or create the account", command
+            found.append(Finding(FindingReason.RBAC, format_object_name(binding), cause, (evidence,), *next_step))
+    summary = f"it grants {reference.get('kind')} {reference.get('name')} to {pluralize(len(subjects), 'subject')}"
+    return RuleResult(summary, found, sounds_healthy=True)
+
+
+def _accounts(binding: JsonObject) -> Iterator[tuple[str, str]]:
+    for subject in binding.get("subjects") or ():
+        if subject.get("kind") == "ServiceAccount":
+            yield subject.get("namespace") or meta.namespace(binding), subject.get("name", "")
+
+
+def _find_missing_role(snapshot: Snapshot, binding: JsonObject) -> list[Finding]:
+    reference = binding.get("roleRef") or {}
+    kind, name = reference.get("kind", ""), reference.get("name", "")
+    namespaces = {"Role": meta.namespace(binding), "ClusterRole": ""}
+    namespace = namespaces.pop(kind, "")
+    if not snapshot.is_known_missing(kind, namespace, name):
+        return []
+    evidence = suggest_names(name, snapshot.list_names(kind, namespace))
+    for other_kind, other_namespace in namespaces.items():
+        if snapshot.get(other_kind, other_namespace, name):
+            evidence = f"a {other_kind} has this name, but roleRef.kind is {kind}"
+    next_step = suggest_recreate(snapshot, binding, f"create the {kind}, or fix roleRef, which is immutable")
+    cause = f"its {kind} {name} does not exist"
+    return [Finding(FindingReason.RBAC, format_object_name(binding), cause, (evidence,), *next_step)]
+
+
+def explain_forbidden_request(snapshot: Snapshot, pod: JsonObject, log_lines: Iterable[str]) -> list[Finding]:
+    """Return why a request was forbidden, if one of the pod's log lines quotes such an error."""
+    found = next(filter(None, (_FORBIDDEN.search(line.replace('\\"', '"')) for line in log_lines)), None)
+    if found is None:
+        return []
+    account, scope = (found["namespace"], found["account"]), found["scope"] or ""
+    bindings = [
+        *snapshot.index("ClusterRoleBinding", "", _accounts).get(account, ()),
+        *snapshot.index("RoleBinding", scope or account[0], _accounts).get(account, ()),
+    ]
+    resource = f"{found['resource']}.{found['group']}".rstrip(".")
+    where = f"in namespace {scope}" if scope else "across the cluster"
+    cause = f"its ServiceAccount {account[1]} may not {found['verb']} {resource} {where}"
+    evidence = (
+        f"it is bound by {format_list(map(format_object_name, bindings))}" if bindings else "no binding names it"
+    )
+    advice = f"add this permission to a {'Role' if scope else 'ClusterRole'} that is bound to it; list what it has"
+    user = f"--as=system:serviceaccount:{':'.join(account)}"
+    command = snapshot.kubectl_command(scope, "auth", "can-i", "--list", user)
+    return [
+        *(finding for binding in bindings for finding in _find_missing_role(snapshot, binding)),
+        Finding(FindingReason.RBAC, format_object_name(pod), cause, (evidence,), advice, command),
+    ]

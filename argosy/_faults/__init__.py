@@ -1,0 +1,1 @@
+"""Tests under faults: `Chaos`, `argosy chaos test`, `argosy explore` and `argosy simulate`."""

@@ -1,0 +1,128 @@
+"""Parses and runs the user's steps, which are commands without a shell or Python functions."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy._base.errors import describe_error
+from argosy._diagnosis.why.explanation import sanitize_line
+from argosy._faults.chaos_test.workloads.python_file import call_function
+from argosy.deploy.faults.fault import FaultError
+
+StepSource = str | Sequence[str | os.PathLike[str]] | Callable[[], object]
+"""A command line, a command's words, or a function."""
+MAX_OUTPUT_BYTES: Final = 2000
+TERMINATION_S: Final = 10.0
+"""How long a command may take to clean up after each signal, as Helm and `argosy upgrade` do after SIGINT."""
+_SECRET: Final = re.compile(r"((?:password|passwd|secret|token)[\w.-]*=|://[^/:@]*:(?=[^/@]*@))[^,@]*", re.IGNORECASE)
+_SHELL_OPERATORS: Final = ("&&", "||", "|", ";", "&", ">", ">>", "<", "2>&1")
+
+
+@dataclass(frozen=True)
+class UserStep:
+    """Something that the user wants done under load."""
+
+    text: str
+    run: Callable[[Mapping[str, str]], Awaitable[str]]
+    """Takes the environment for commands, and returns why it failed, or an empty string."""
+
+
+def parse_condition(source: StepSource) -> UserStep:
+    """Check `--step-until`, where a function also fails if it returns a false value other than None.
+
+    Raises FaultError.
+    """
+    if not callable(source):
+        return parse_step(source, "--step-until")
+
+    async def check() -> None:
+        if (found := await call_function(source)) is not None and not found:
+            raise ValueError(f"the condition returned {found!r}")
+
+    return parse_step(check)
+
+
+def parse_step(source: StepSource, flag: str = "--step") -> UserStep:
+    """Check a step before the test starts. Raises FaultError."""
+    if callable(source):
+        return UserStep(f"{getattr(source, '__name__', 'a function')}()", lambda _: _run_function(source))
+    words = _split_command(source, flag)
+    if shutil.which(words[0]) is None:
+        raise FaultError(f"{flag} {words[0]}: there is no such program, or it is not executable")
+    # Later arguments, such as those of `--set`, may be secret.
+    shown = next((index for index, word in enumerate(words) if index and set(word) & set("=@ ")), len(words))
+    text = sanitize_line(shlex.join(words[:shown]), 80) + " …" * (shown < len(words))
+    return UserStep(f"`{text}`", lambda environment: run_command(words, environment))
+
+
+def format_step(source: StepSource) -> str:
+    """Return a step for a replay command, with placeholders for a function and for what looks like a password."""
+    if callable(source):
+        return f"COMMAND-FOR-{getattr(source, '__name__', 'FUNCTION')}"
+    return shlex.join(_SECRET.sub(r"\1SECRET", word) for word in _split_command(source))
+
+
+def _split_command(source: str | Sequence[str | os.PathLike[str]], flag: str = "--step") -> list[str]:
+    """Return a command's words. Raises FaultError if it is empty or needs a shell."""
+    try:
+        words = shlex.split(source) if isinstance(source, str) else [os.fspath(word) for word in source]
+    except (ValueError, TypeError) as error:
+        raise FaultError(f"{flag}: expected a command or a function: {describe_error(error)}") from None
+    if not words:
+        raise FaultError(f"{flag}: the command is empty")
+    if isinstance(source, str) and (found := [word for word in words if word in _SHELL_OPERATORS]):
+        advice = "repeat --step, or use a script" if flag == "--step" else "use a script"
+        raise FaultError(f"{flag}: it runs without a shell, so {found[0]} has no effect; {advice}")
+    return words
+
+
+async def _run_function(function: Callable[[], object]) -> str:
+    try:
+        await call_function(function)
+    except Exception as error:
+        return sanitize_line(f"it raised {type(error).__name__}: {describe_error(error)}")
+    return ""
+
+
+async def run_command(words: Sequence[str], environment: Mapping[str, str]) -> str:
+    """Run a command, and return why it failed, or an empty string. It is ended if the caller is cancelled."""
+    # With a pipe, a child that the command leaves behind would delay its end.
+    with tempfile.TemporaryFile() as output:
+        try:
+            process = await asyncio.create_subprocess_exec(
+                *words,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env=environment,
+                start_new_session=True,
+            )
+        except OSError as error:
+            return f"it could not start: {describe_error(error)}"
+        try:
+            code = await process.wait()
+        except asyncio.CancelledError:
+            await _terminate(process)
+            raise
+        output.seek(max(0, os.fstat(output.fileno()).st_size - MAX_OUTPUT_BYTES))
+        lines = output.read(MAX_OUTPUT_BYTES).decode(errors="replace").strip().splitlines()
+    ending = f"it exited with code {code}" if code > 0 else f"signal {-code} ended it"
+    return ": ".join([ending, *map(sanitize_line, lines[-1:])]).rstrip(".") if code else ""
+
+
+async def _terminate(process: asyncio.subprocess.Process) -> None:
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL):
+        with contextlib.suppress(ProcessLookupError, TimeoutError):
+            os.killpg(process.pid, number)
+            await asyncio.wait_for(process.wait(), TERMINATION_S)

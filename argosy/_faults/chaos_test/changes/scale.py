@@ -1,0 +1,92 @@
+"""Scales a target down by one and back up, through its `scale` subresource as `kubectl scale` does."""
+
+from __future__ import annotations
+
+from argosy._faults.chaos_test.changes.change import Change, NoEffect
+from argosy._faults.chaos_test.changes.guard import Writes, list_replicas, wait_for_copies
+from argosy._faults.chaos_test.owners import Owner
+from argosy._kube.objects import meta, storage
+from argosy._kube.objects.types import JsonObject
+
+
+async def scale_down_and_up(change: Change, writes: Writes) -> None:
+    """Remove one replica, judge the data, and add the replica again.
+
+    Raises NoEffect, Stuck, Interrupted or ApiError.
+    """
+    owner, replicas = await _find_scalable(change)
+    change.text = f"scaled {owner.text} from {replicas} to {replicas - 1} and back"
+    pods = _list_pods(change, owner)
+    # The writes that come after the check are the application's to keep, because the pod ends gracefully.
+    async with writes.hold():
+        if owner.group_kind == ("apps", "StatefulSet") and pods:
+            last = max(pods, key=lambda pod: (len(meta.name(pod)), meta.name(pod)))
+            await wait_for_copies(change, writes, list_replicas(change, last))
+        else:  # Whichever pod the controller removes, one of two complete copies is left.
+            first = next((pod for pod in pods if storage.pod_pvc_names(pod)), next(iter(pods), change.pod))
+            await wait_for_copies(change, writes, [first, *list_replicas(change, first)], 2)
+
+    async def scale(count: int) -> None:
+        await change.owners.patch(owner, {"spec": {"replicas": count}}, "scale")
+
+    try:
+        await scale(replicas - 1)
+        await _wait_for_removal(change, owner, pods, replicas - 1)
+        await writes.judge()
+        await change.sleep(0)  # The read ends early after Ctrl-C, and the change must not count then.
+    finally:
+        command = f"kubectl scale {owner.text} --replicas {replicas} -n {change.owners.namespace}"
+        await change.restore(lambda: scale(replicas), command)
+
+    def is_complete() -> bool:
+        return not change.owners.refresh(owner) or len(_list_pods(change, owner)) >= len(pods)
+
+    if not await change.wait(lambda: is_complete() and change.is_healthy()):
+        missing = f"it has {len(_list_pods(change, owner))} of its {len(pods)} pods"
+        raise await change.explain_stuck(f"scaling {owner.text} up again", missing if change.is_healthy() else "")
+    if not change.owners.refresh(owner):
+        raise NoEffect(f"{owner.text} was deleted while it was scaled down; change the target's size with --step")
+
+
+async def _find_scalable(change: Change) -> tuple[Owner, int]:
+    """Return the target's own object, or else its pods' highest owner that can be scaled, and its replicas."""
+    root = change.target.root
+    # A release's database matters more than its proxy.
+    pods = sorted(change.target.select(change.before), key=lambda pod: not storage.pod_pvc_names(pod))
+    above = {each.key: each for pod in pods for each in reversed(change.owners.above(pod))}
+    for owner in [root] if root else above.values():
+        if replicas := meta.spec(await change.owners.read(owner.resource, owner.name, "scale") or {}).get("replicas"):
+            return owner, replicas
+    what = root.text if root else f"what owns the pods of {change.target.text}"
+    raise NoEffect(f"{what} has no scale subresource; change its size with --step")
+
+
+def _list_pods(change: Change, owner: Owner) -> list[JsonObject]:
+    pods = change.application.all_pods()
+    if change.target.root:
+        return change.target.select(pods)
+    return [
+        pod
+        for pod in pods
+        if not meta.is_deleting(pod) and any(each.key == owner.key for each in change.owners.above(pod))
+    ]
+
+
+async def _wait_for_removal(change: Change, owner: Owner, pods: list[JsonObject], wanted: int) -> None:
+    def is_removed() -> bool:
+        return len(change.list_remaining(pods)) < len(pods)
+
+    # An operator may move the replica's data away first, so only a built-in controller is expected to be prompt.
+    patience_s = change.timeout_s if owner.is_custom else change.patience_s([])
+    has_begun = await change.wait(lambda: len(change.list_untouched(pods)) < len(pods), patience_s)
+    if has_begun and not await change.wait(is_removed):
+        raise await change.explain_stuck(f"scaling {owner.text} down")
+    await change.sleep(change.hold_s if has_begun else 0.0)
+    if await change.owners.count_wanted(owner) > wanted:
+        raise NoEffect(
+            f"an operator or an HPA reverted the replicas of {owner.text}; name its resource as the target"
+        )
+    if not has_begun or len(_list_pods(change, owner)) >= len(pods):
+        raise NoEffect(f"{owner.text} accepted {wanted} replicas, but kept its number of pods")
+    staying = set(map(meta.uid, change.list_remaining(pods)))
+    change.note_hit(pod for pod in pods if meta.uid(pod) not in staying)

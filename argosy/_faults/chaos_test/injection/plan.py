@@ -1,0 +1,121 @@
+"""Plans the faults of `argosy chaos test` from its seed. This is pure, and the pods are chosen at injection.
+
+Printed replay commands name their schedule, so a released one must keep its faults for every seed.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from argosy._base.host import Rng, SeededRng
+from argosy._faults.chaos_test.changes import names
+from argosy._faults.chaos_test.changes.planning import expand_changes
+from argosy._faults.chaos_test.injection.kinds import KINDS, NEXT_POD, Kind
+from argosy._faults.chaos_test.injection.overlap import pair_faults
+from argosy._faults.chaos_test.options import ChaosTestOptions
+from argosy.deploy.faults.fault import Fault
+from argosy.deploy.faults.schedule import ALL_PODS, SINGLE_POD_PARTITION_S, WARM_UP_S, WRITER, Step
+
+Pair = tuple[str, int]
+"""A kind of fault, and the index of a target."""
+_WHOM: Final = {WRITER: "a pod that takes writes", ALL_PODS: "all pods", NEXT_POD: "the next pod"}
+
+
+def plan_faults(
+    options: ChaosTestOptions, pods: Sequence[Collection[str]], skipped: Collection[Pair] = ()
+) -> list[Step]:
+    """Return the faults for targets with these pods. All times shrink if the first round would not fit.
+
+    Each round hits every target with every kind. A step's settings are its `round`, the index of its
+    `target` unless it hits all, and `pick`, which chooses among equal pods.
+    """
+    seed, duration_s, count = options.seed or 0, options.duration_s, len(set[str]().union(*pods))
+    if not options.fault_kinds:
+        return []
+    kinds = [kind for kind in KINDS.values() if kind.name in options.fault_kinds]
+    times_s = {kind.name: (kind.for_s, kind.quiet_s) for kind in kinds}
+    times_s |= {"partition": SINGLE_POD_PARTITION_S} if count == 1 else {}
+    rng, sizes = SeededRng(f"chaos-test-2-{seed}"), [len(each) for each in pods]
+    rounds = [
+        list(_plan_round(rng, seed, number, kinds, sizes, skipped)) for number in range(math.ceil(duration_s / 10))
+    ]
+    rounds = [list(expand_changes(faults, len(options.steps))) for faults in rounds]
+    scale = min(1.0, duration_s / (WARM_UP_S + sum(sum(times_s[fault.kind]) for fault in rounds[0])))
+    at_s, steps = WARM_UP_S * scale, list[Step]()
+    for number, faults in enumerate(rounds):
+        ordered = sorted(faults, key=lambda _: rng.random()) if number else faults
+        if options.overlap:
+            ordered = pair_faults(ordered, count, spares_changes=options.max_downtime_s is not None and not number)
+        for fault in ordered:
+            for_s, quiet_s = (time_s * scale for time_s in times_s[fault.kind])
+            if number and at_s + for_s + quiet_s > duration_s:
+                return steps
+            begun_s = steps[-1].at_s + steps[-1].for_s / 2 if "overlaps" in fault.settings else at_s
+            steps.append(Step(round(begun_s, 1), round(for_s, 1), fault))
+            at_s += for_s + quiet_s
+    return steps
+
+
+def _plan_round(
+    rng: Rng, seed: int, number: int, kinds: Sequence[Kind], sizes: Sequence[int], skipped: Collection[Pair]
+) -> Iterator[Fault]:
+    for kind in kinds:
+        is_first = number < len(kind.first)
+        if is_first and kind.spans_targets and kind.first[number] == ALL_PODS:
+            yield Fault(kind.name, (ALL_PODS,), {"round": number, "pick": 0})
+            continue
+        for target, size in enumerate(sizes):
+            if (kind.name, target) in skipped or not (is_first or kind.later):
+                continue
+            is_turn = number < len(kind.first) + size - (kind.first[0] != ALL_PODS)
+            whom = kind.first[number] if is_first else NEXT_POD if is_turn else rng.choice(kind.later)
+            # Consecutive picks go through the pods, also when `--only` leaves out the faults in between.
+            pick = SeededRng(f"chaos-test-2-{seed}-{kind.name}-{target}").randrange(1000) + number
+            where = {} if whom == ALL_PODS and kind.spans_targets else {"target": target}
+            yield Fault(kind.name, (whom,), {"round": number, "pick": pick, **where})
+
+
+def select_steps(plan: Sequence[Step], only: Sequence[int]) -> dict[int, Step]:
+    """Return the steps with these numbers, or all, by number. Each moves up by the time of those left out."""
+    steps, saved_s = {}, 0.0
+    for number, (step, following) in enumerate(zip(plan, [*plan[1:], *plan[-1:]], strict=True), 1):
+        if not only or number in only:
+            steps[number] = replace(step, at_s=round(step.at_s - saved_s, 1))
+        else:
+            saved_s += following.at_s - step.at_s
+    return steps
+
+
+def count_first_round(steps: Collection[Step]) -> int:
+    """Return how many steps run however long they take, because without them a kind would miss a target."""
+    rounds = [step.fault.settings.get("round") for step in steps]
+    return rounds.count(0) if None not in rounds else len({step.fault.kind for step in steps})
+
+
+def describe_step(step: Step, targets: Sequence[str] = ()) -> str:
+    """Describe a planned fault, such as `kill the leader of statefulset/db`."""
+    whom, index = _WHOM.get(step.fault.targets[0], "a pod"), step.fault.settings.get("target")
+    if index is not None and targets:
+        whom = f"{'the leader' if step.fault.targets[0] == WRITER else whom} of {targets[index]}"
+    kind, settings = KINDS[step.fault.kind], step.fault.settings
+    if kind.name in (names.ROLLING_RESTART, names.SCALE):
+        whom = f"the pods of {targets[index]}" if index is not None and targets else "the pods"
+    elif kind.is_change and index is None:
+        whom = str(settings["step"] + 1) if "step" in settings else ""
+    length = f" for {step.for_s:g} s" if step.for_s and not kind.is_change else ""
+    extra = ", and kill the operator midway" * ("kills" in settings) + ", meanwhile" * ("overlaps" in settings)
+    return f"{kind.verb} {whom}".rstrip() + length + extra
+
+
+def group_steps(steps: Mapping[int, Step]) -> list[dict[int, Step]]:
+    """Return the steps by number, in groups of one, or of two that overlap."""
+    groups: list[dict[int, Step]] = []
+    for number, step in steps.items():
+        # `--only` may have left out the fault that this one was to overlap.
+        if "overlaps" not in step.fault.settings or number - 1 not in steps:
+            groups.append({})
+        groups[-1][number] = step
+    return groups

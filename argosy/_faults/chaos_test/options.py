@@ -1,0 +1,193 @@
+"""The settings of `argosy chaos test` and `cluster.chaos.test`, and the command that replays a test."""
+
+from __future__ import annotations
+
+import math
+import os
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from argosy._base.well_known import cluster_name_flag
+from argosy._faults.chaos_test.changes import names
+from argosy._faults.chaos_test.changes.commands import StepSource, format_step
+from argosy._faults.chaos_test.injection.kinds import DEFAULT_KINDS, KINDS
+from argosy._faults.chaos_test.linearizability import DEFAULT_BUDGET
+from argosy._faults.chaos_test.transactions.levels import parse_level
+from argosy._faults.chaos_test.workloads.address import PASSWORD_ENV_VAR, remove_password
+from argosy._kube.objects import selectors
+from argosy.deploy.faults.fault import FaultError
+from argosy.deploy.faults.schedule import MIN_APPLICATION_DURATION_S
+
+MAX_OPERATIONS: Final = 1_000_000
+MAX_CLIENTS: Final = 100
+SCHEDULE: Final = 2
+"""The number of the way in which a seed becomes faults. Replay commands name it."""
+NO_FAULTS: Final = ("none",)
+"""The `kinds` of a test without faults."""
+
+
+@dataclass
+class ChaosTestOptions:
+    """What to test and how. The fields are described in `Chaos.test`."""
+
+    targets: Sequence[str]
+    workload: str
+    namespace: str = "default"
+    service: str = ""
+    duration_s: float = 300.0
+    seed: int | None = None
+    kinds: Sequence[str] | None = None
+    """None stands for the default kinds."""
+    only: Sequence[int] = ()
+    corrupt_path: str = ""
+    clients: int = 0
+    rate: float = 50.0
+    timeout_s: float = 2.0
+    recovery_timeout_s: float = 180.0
+    linearizable: bool = False
+    check_budget: int = DEFAULT_BUDGET
+    shrink_s: float = 0.0
+    report: str = ""
+    schedule: int | None = None
+    leader: str = ""
+    steps: Sequence[StepSource] = ()
+    trust_steps: bool = False
+    operator: str = ""
+    overlap: bool = False
+    max_downtime_s: float | None = None
+    password_secret: str = ""
+    isolation: str = ""
+    check_as: str = ""
+    step_until: StepSource = ""
+
+    def __post_init__(self) -> None:
+        if self.kinds is not None:
+            kinds = self.kinds.split(",") if isinstance(self.kinds, str) else self.kinds
+            self.kinds = tuple(kind.strip().lower().replace("_", "-") for kind in kinds if kind.strip())
+        steps: object = self.steps
+        self.steps = (steps,) if isinstance(steps, str) or callable(steps) else tuple(self.steps)
+        self.only, self.report = tuple(self.only), os.fspath(self.report)
+        self.isolation = self.isolation and parse_level(self.isolation, "--isolation")
+        self.check_as = self.check_as and parse_level(self.check_as, "--check-as")
+
+    @property
+    def fault_kinds(self) -> tuple[str, ...]:
+        """The chosen kinds of fault, or else the schedule's default ones."""
+        chosen = DEFAULT_KINDS if self.kinds is None else () if self.kinds == NO_FAULTS else self.kinds
+        return names.expand_kinds(chosen, has_steps=bool(self.steps))
+
+    def without_faults(self) -> ChaosTestOptions:
+        """Return the options for the same clients and checks, with neither faults nor steps."""
+        return replace(
+            self,
+            kinds=NO_FAULTS,
+            only=(),
+            steps=(),
+            trust_steps=False,
+            step_until="",
+            operator="",
+            overlap=False,
+            max_downtime_s=None,
+        )
+
+    def validate(self) -> None:
+        """Raise FaultError, naming the flag, if a setting is invalid."""
+        if not self.targets:
+            raise FaultError("name the target, such as statefulset/db")
+        positive = {
+            "--duration": self.duration_s,
+            "--rate": self.rate,
+            "--timeout": self.timeout_s,
+            "--recovery-timeout": self.recovery_timeout_s,
+            "--check-budget": self.check_budget,
+        }
+        for flag, value in positive.items():
+            if not 0 < value < math.inf:
+                raise FaultError(f"{flag} {value:g}: must be more than 0")
+        if self.shrink_s < 0:
+            raise FaultError(f"--shrink {self.shrink_s:g}s: must not be negative")
+        if not 0 <= self.clients <= MAX_CLIENTS:
+            raise FaultError(f"--clients {self.clients}: must be between 1 and {MAX_CLIENTS}")
+        if self.rate * self.duration_s > MAX_OPERATIONS:
+            raise FaultError(f"a test has at most {MAX_OPERATIONS:,} operations; lower --rate or --duration")
+        try:
+            selectors.parse(self.leader)
+        except selectors.SelectorError as error:
+            raise FaultError(f"--leader {self.leader}: invalid label selector: {error}") from None
+        if self.check_as and not self.isolation:
+            raise FaultError("--check-as needs --isolation, which is the level that the transactions request")
+        if self.isolation and self.linearizable:
+            raise FaultError(
+                "--linearizable checks single writes and reads, so it cannot be used with --isolation; "
+                "for transactions, use --isolation strict-serializable"
+            )
+        self._validate_faults()
+        self._validate_changes()
+
+    def _validate_changes(self) -> None:
+        kinds = self.fault_kinds
+        if (names.STEP in kinds or self.trust_steps or self.step_until) and not self.steps:
+            raise FaultError("name the step to run, as in --step 'helm upgrade db ./chart'")
+        if self.operator and names.KILL_OPERATOR not in kinds:
+            raise FaultError(f"--operator has no effect without --kinds {names.KILL_OPERATOR} or {names.MAINTENANCE}")
+        if self.max_downtime_s is not None and not 0 <= self.max_downtime_s < math.inf:
+            raise FaultError(f"--max-downtime {self.max_downtime_s:g}s: must not be negative")
+        if self.max_downtime_s is not None and not set(kinds) & set(names.PLANNED_KINDS):
+            raise FaultError(f"--max-downtime applies only to the kinds {', '.join(names.PLANNED_KINDS)}; choose one")
+
+    def _validate_faults(self) -> None:
+        if self.schedule not in (None, SCHEDULE):
+            raise FaultError(f"--schedule {self.schedule}: there is only schedule {SCHEDULE}; leave the flag out")
+        if self.kinds and "none" in self.kinds and (self.only or self.kinds != NO_FAULTS):
+            raise FaultError("--kinds none: it cannot be used with other kinds or with --only")
+        for kind in self.fault_kinds or (() if self.kinds else ("''",)):
+            if kind not in KINDS:
+                valid = ", ".join([*KINDS, names.MAINTENANCE, *NO_FAULTS])
+                raise FaultError(f"--kinds {kind}: unknown fault kind; valid kinds: {valid}")
+        if self.duration_s < MIN_APPLICATION_DURATION_S:
+            raise FaultError(f"--duration {self.duration_s:g}s: must be at least {MIN_APPLICATION_DURATION_S:g}s")
+
+
+def build_replay_command(cluster: str, options: ChaosTestOptions) -> str:
+    """Return the shell command that runs the same faults again. It has no password."""
+    workload, usual = remove_password(options.workload), ChaosTestOptions((), "")
+    words = ["argosy", "chaos", "test", *options.targets, "--workload", workload, "--seed", str(options.seed)]
+    words += ["--schedule", str(SCHEDULE)]
+    for flag, name in _REPLAYED.items():
+        value = getattr(options, name)
+        if value is True:
+            words.append(flag)
+        elif isinstance(value, tuple) and value != getattr(usual, name):
+            words += [flag, ",".join(map(str, value))]
+        elif value != getattr(usual, name):
+            words += [flag, f"{value}".removesuffix(".0") + "s" * name.endswith("_s")]
+    reminder = f"  # with the password in ${PASSWORD_ENV_VAR}" if workload != options.workload else ""
+    words += [word for step in options.steps for word in ("--step", format_step(step))]
+    words += ["--step-until", format_step(options.step_until)] if options.step_until else []
+    return shlex.join(words) + cluster_name_flag(cluster) + reminder
+
+
+_REPLAYED: Final = {
+    "--namespace": "namespace",
+    "--service": "service",
+    "--password-secret": "password_secret",
+    "--isolation": "isolation",
+    "--check-as": "check_as",
+    "--duration": "duration_s",
+    "--kinds": "kinds",
+    "--only": "only",
+    "--leader": "leader",
+    "--overlap": "overlap",
+    "--operator": "operator",
+    "--trust-steps": "trust_steps",
+    "--max-downtime": "max_downtime_s",
+    "--corrupt-path": "corrupt_path",
+    "--clients": "clients",
+    "--rate": "rate",
+    "--timeout": "timeout_s",
+    "--recovery-timeout": "recovery_timeout_s",
+    "--linearizable": "linearizable",
+    "--check-budget": "check_budget",
+}

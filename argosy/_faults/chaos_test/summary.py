@@ -1,0 +1,157 @@
+"""Describes the result of a chaos test for a terminal, and as JSON."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+import msgspec
+
+from argosy._base.terminal import sanitize_text
+from argosy._faults.chaos_test.changes.names import STEP, UPGRADE
+from argosy._faults.chaos_test.result import ChaosTestResult, FaultRun
+from argosy._faults.chaos_test.transactions import findings
+from argosy.deploy.faults.pods.probe import ProbeReport, Sample, summarize
+
+NONE: Final = "-"
+MAX_NUMBERS: Final = 6
+
+
+def measure_traffic(result: ChaosTestResult) -> ProbeReport:
+    """Return the latencies and errors of a test's writes and reads."""
+    operations = (each for each in result.operations if each.kind != "delete")
+    samples = [Sample(each.begun_s, each.ended_s - each.begun_s, each.error) for each in operations]
+    return summarize(samples, 0.0)
+
+
+def describe_recovery(fault: FaultRun) -> str:
+    """Say what became of a fault, such as `down 8.0 s, recovered in 3.1 s`."""
+    down = f"down {fault.downtime_s:.1f} s, " * bool(fault.downtime_s)
+    if fault.problem:
+        return f"{down}no effect: {fault.problem}"
+    if fault.is_stuck or fault.caveat:
+        return down + ("never finished" if fault.is_stuck else "does not count")
+    if fault.time_to_recover_s is None:
+        return f"{down}and still down at the end" if down else "no write succeeded before the clients stopped"
+    if not fault.downtime_s:
+        return "no downtime"
+    return f"down {fault.downtime_s:.1f} s, recovered in {fault.time_to_recover_s:.1f} s"
+
+
+def describe_failures(fault: FaultRun) -> str:
+    """Say how many writes failed during a fault, such as `; 12% of writes failed`, or return an empty string."""
+    return f"; {max(0.01, fault.failed_share):.0%} of writes failed" if fault.failed_share else ""
+
+
+def describe_verdict(result: ChaosTestResult) -> str:
+    """Return the most important sentence about a result, without its final period."""
+    if result.verdict == "passed":
+        kept = f"none of {result.acknowledged:,} acknowledged writes was lost"
+        if check := result.isolation:
+            return f"{check.committed:,} transactions show no anomaly that {check.level} forbids, and {kept}"
+        return kept
+    return next(iter([anomaly.text for anomaly in result.anomalies] + result.doubts), "nothing was tested")
+
+
+def format_summary(result: ChaosTestResult) -> str:
+    """Return the text that ends a test."""
+    return sanitize_text("\n".join(_list_lines(result)))
+
+
+def tabulate_coverage(result: ChaosTestResult) -> list[list[str]]:
+    """Return the table of pods and kinds of fault, with its heading. A cell has the numbers of the faults."""
+    if not result.coverage:
+        return []
+    has_targets = len({tuple(row.targets) for row in result.coverage}) > 1
+    table = [["Pod", *["Target"] * has_targets, *result.coverage[0].faults, "Final read"]]
+    for row in result.coverage:
+        hits = [_list_numbers(numbers) for numbers in row.faults.values()]
+        targets = [", ".join(row.targets) or NONE] * has_targets
+        table.append([row.pod + " (new)" * row.is_new, *targets, *hits, "served" if row.served_final_read else NONE])
+    for each in result.role_coverage:
+        table.append([f"as {each.role}", *[each.target] * has_targets, *map(_list_numbers, each.faults.values()), ""])
+    return table
+
+
+def list_plain_notes(result: ChaosTestResult) -> list[str]:
+    """Return the notes that are not warnings."""
+    return [note for note in result.notes if note not in result.warnings]
+
+
+def _list_numbers(numbers: Sequence[int]) -> str:
+    return ",".join([*map(str, numbers[:MAX_NUMBERS]), *["…"] * (len(numbers) > MAX_NUMBERS)]) or NONE
+
+
+def _list_outcomes(counts: Mapping[str, int]) -> str:
+    return ", ".join(f"{counts[outcome]:,} {outcome}" for outcome in ("acknowledged", "rejected", "unknown"))
+
+
+def _format_coverage(result: ChaosTestResult) -> Iterator[str]:
+    if not result.is_without_faults and (table := tabulate_coverage(result)):
+        yield "Coverage, with the numbers of the faults that hit each pod:"
+        widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+        yield from (f"  {'  '.join(map(str.ljust, row, widths))}".rstrip() for row in table)
+
+
+def _list_lines(result: ChaosTestResult) -> Iterator[str]:
+    for fault in result.faults:
+        lost = f"; {fault.lost:,} lost, sent from {fault.first_lost_s:.0f} s on" if fault.lost else ""
+        outcome = describe_recovery(fault) + describe_failures(fault)
+        yield f"Fault {fault.number} at {fault.begun_s:.0f} s: {fault.text}; {outcome}{lost}"
+    counts, traffic = result.count_writes(), measure_traffic(result)
+    if counts["acknowledged"]:
+        yield f"Writes: {_list_outcomes(counts)}; latency p50 {traffic.p50_ms} ms, p99 {traffic.p99_ms} ms"
+        if deletions := result.count_deletions():
+            yield f"Deletions: {_list_outcomes(deletions)}"
+        longest_s = max((outage.length_s for outage in result.outages), default=0.0)
+        total = f"{result.downtime_s:.1f} s of {result.elapsed_s:.0f} s"
+        key = f", for the worst key ({result.worst_key})" * bool(result.worst_key)
+        yield f"Downtime: {total}, at most {longest_s:.1f} s at a time{key}"
+    if check := result.isolation:
+        yield f"Transactions: {check.committed:,} committed, {check.contended:,} of them contending for a list"
+    yield from _format_coverage(result)
+    yield from (f"Note: {note}." for note in list_plain_notes(result))
+    yield from (f"Warning: {warning}." for warning in result.warnings)
+    for anomaly in result.anomalies:
+        yield f"FAILED: {anomaly.text}."
+        yield from (f"  {line}" for line in anomaly.explanation.splitlines())
+    yield from (f"{'Note' if result.anomalies else 'INCONCLUSIVE'}: {doubt}." for doubt in result.doubts)
+    if result.verdict == "passed":
+        yield f"PASSED: {describe_verdict(result)}."
+    if result.report:
+        yield f"Report: {result.report}"
+    if result.anomalies and result.log_file:
+        yield f"Evidence: {', '.join(filter(None, (result.history_file, result.log_file, result.elle_file)))}"
+    if result.anomalies:
+        yield f"Replay: {result.replay}"
+        if any(fault.kind in (STEP, UPGRADE) for fault in result.faults):
+            yield "Steps and upgrades are not undone, so put the earlier version back before you replay."
+
+
+def build_json(result: ChaosTestResult) -> dict[str, Any]:
+    """Return a result without its history, for `-o json`."""
+    traffic = measure_traffic(result)
+    plain = ("target", "workload", "seed", "verdict", "elapsed_s", "downtime_s", "read_from", "doubts", "notes")
+    files = ("report", "history_file", "log_file", "elle_file")
+    return {
+        **{name: getattr(result, name) for name in (*plain, "is_interrupted", "replay", "shrunk", *files)},
+        "writes": {each: result.count_writes()[each] for each in ("acknowledged", "rejected", "unknown")},
+        "deletions": {each: result.count_deletions()[each] for each in ("acknowledged", "rejected", "unknown")},
+        "worst_key": result.worst_key,
+        "lost": len(result.lost),
+        "lost_without_fault": result.lost_without_fault,
+        "lost_while_unready": result.lost_while_unready,
+        "needs_no_fault": result.needs_no_fault,
+        "schedule": result.schedule,
+        "warnings": result.warnings,
+        "coverage": msgspec.to_builtins(result.coverage),
+        "role_coverage": msgspec.to_builtins(result.role_coverage),
+        "spared": result.spared,
+        "isolation": findings.build_json(result.isolation) if result.isolation else None,
+        "anomalies": [
+            {"kind": each.kind, "text": each.text, "count": len(each.operations), "explanation": each.explanation}
+            for each in result.anomalies
+        ],
+        "faults": msgspec.to_builtins(result.faults),
+        "latency_ms": {"p50": traffic.p50_ms, "p95": traffic.p95_ms, "p99": traffic.p99_ms, "max": traffic.max_ms},
+    }

@@ -1,0 +1,104 @@
+"""Checks a history of transactions against an isolation level."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from argosy._faults.chaos_test.linearizability import DEFAULT_BUDGET
+from argosy._faults.chaos_test.transactions.cycles import CycleSearch
+from argosy._faults.chaos_test.transactions.dependencies import Dependencies
+from argosy._faults.chaos_test.transactions.internal import check_own_steps
+from argosy._faults.chaos_test.transactions.levels import FORBIDDEN, TITLES
+from argosy._faults.chaos_test.transactions.model import Findings, IsolationCheck, Transaction
+from argosy._faults.chaos_test.transactions.real_time import list_real_time_findings
+from argosy._faults.chaos_test.transactions.versions import (
+    FinalLists,
+    KeyHistory,
+    Versions,
+    find_committed,
+    group_by_key,
+)
+
+MIN_COMMITTED: Final = 100
+MIN_CONTENDED: Final = 30
+
+
+def check_isolation(
+    transactions: Sequence[Transaction],
+    final: FinalLists,
+    level: str,
+    budget: int = DEFAULT_BUDGET,
+    *,
+    is_timed: bool = True,
+) -> IsolationCheck:
+    """Return the anomalies of a history. Each value read and each dependency followed costs one step of the budget.
+
+    What it reports is certain. Without a final read, it may miss an anomaly among the appends that nobody read.
+    `is_timed` says whether `--duration` decides how long the clients run, so that it is worth advising.
+    """
+    forbidden, findings, dependencies = FORBIDDEN[level], Findings(), Dependencies()
+    keys, remaining = group_by_key(transactions, final), budget
+    acknowledged = [each for each in transactions if each.done]
+    for transaction in acknowledged:
+        for finding in check_own_steps(transaction):
+            findings.add(finding)
+    committed = find_committed(keys, allows_dirty_reads="G1a" not in forbidden)
+    for history in keys:
+        if (remaining := remaining - history.size) < dependencies.inferences:
+            break
+        versions = Versions(history, committed)
+        dependencies.add_key(versions)
+        for finding in versions.list_findings():
+            findings.add(finding)
+    remaining -= dependencies.inferences
+    search = CycleSearch(dependencies, forbidden, max(0, remaining))
+    for finding in search.list_findings():
+        findings.add(finding)
+    for finding in list_real_time_findings(dependencies) if "real-time" in forbidden else ():
+        findings.add(finding)
+    contended = {each.number for history in keys for each in _list_contended(history) if each.client >= 0}
+    check = IsolationCheck(level, sum(each.client >= 0 for each in acknowledged), len(contended))
+    for kind in TITLES:
+        if kind in findings.by_kind:
+            (check.forbidden if kind in forbidden else check.allowed).append(findings.by_kind[kind])
+    if remaining < 0 or not search.is_complete:
+        check.doubts.append(f"the isolation check ran out of its {budget:,} steps; raise --check-budget")
+    check.doubts += _list_missing_evidence(check, keys, " or --duration" * is_timed)
+    return check
+
+
+def _list_missing_evidence(check: IsolationCheck, keys: Iterable[KeyHistory], longer: str) -> Iterator[str]:
+    if check.committed < MIN_COMMITTED:
+        yield (
+            f"only {check.committed} transactions committed, and testing isolation takes {MIN_COMMITTED}; "
+            f"raise --rate{longer}"
+        )
+    elif check.contended < MIN_CONTENDED:
+        yield (
+            f"only {check.contended} committed transactions overlapped another on the same key, and testing "
+            f"isolation takes {MIN_CONTENDED}; raise --clients or --rate{longer}"
+        )
+    elif not any(_saw_another(history) for history in keys):
+        yield "no transaction read what another had appended, so isolation was not tested"
+
+
+def _saw_another(history: KeyHistory) -> bool:
+    reads = (read for read in history.reads if read.transaction and read.seen)
+    return any(history.writers.get(read.seen[0]) is not read.transaction for read in reads)
+
+
+def _list_contended(history: KeyHistory) -> Iterator[Transaction]:
+    """Yield the acknowledged transactions that overlapped another on a key, to which one of the two appended."""
+    writers = {each.number: each for each in history.writers.values() if each.done}
+    users = writers | {read.transaction.number: read.transaction for read in history.reads if read.transaction}
+    last_user: Transaction | None = None
+    last_writer: Transaction | None = None
+    for one in sorted(users.values(), key=lambda each: each.begun):
+        rival = last_user if one.number in writers else last_writer
+        if rival is not None and one.begun < rival.done:
+            yield from (one, rival)
+        if last_user is None or one.done > last_user.done:
+            last_user = one
+        if one.number in writers and (last_writer is None or one.done > last_writer.done):
+            last_writer = one

@@ -1,0 +1,102 @@
+"""Waits for the application under test to recover, shows progress meanwhile, and explains why it did not."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from typing import Final
+
+from argosy._base.host import RealClock
+from argosy._faults.chaos_test.result import ChaosTestResult
+from argosy._faults.chaos_test.testbed import Testbed
+from argosy._faults.chaos_test.traffic.clients import Clients
+from argosy._kube.objects import meta
+from argosy._kube.objects.errors import ApiError
+
+POLL_S: Final = 0.1
+PROGRESS_INTERVAL_S: Final = 15.0
+SET_UP_AGAIN_S: Final = 5.0
+MAX_BACKOFF_S: Final = 300.0
+"""The longest that a kubelet delays a container's restart."""
+
+
+class Waiter:
+    """The waits of one attempt, in the thread that injects its faults. Ctrl-C ends each of them."""
+
+    def __init__(self, bed: Testbed, clients: Clients, result: ChaosTestResult, now_s: Callable[[], float]) -> None:
+        self._bed, self._options, self._application = bed, bed.options, bed.application
+        self._clients, self._result, self.now_s = clients, result, now_s
+        self._said_s = RealClock().monotonic()
+
+    def say(self, text: str, at_s: float | None = None) -> None:
+        """Print a line of progress, with the time of what it reports, which is by default now."""
+        self._said_s = RealClock().monotonic()
+        self._bed.say(f"{self.now_s() if at_s is None else at_s:4.0f} s  {text}")
+
+    def say_seldom(self, text: str) -> None:
+        """Print a line of progress, unless one was printed a short while ago."""
+        if self._is_time_to_speak():
+            self.say(text)
+
+    def _is_time_to_speak(self) -> bool:
+        return RealClock().monotonic() - self._said_s >= PROGRESS_INTERVAL_S
+
+    def wait_for(self, is_done: Callable[[], bool], timeout_s: float, doing: str = "") -> bool:
+        """Wait until a condition holds, and show progress. Return False after the timeout or Ctrl-C."""
+        deadline_s = self.now_s() + timeout_s
+        while not is_done():
+            if self.now_s() >= deadline_s or self._bed.stop.wait(min(POLL_S, deadline_s - self.now_s())):
+                return False
+            if self._is_time_to_speak():
+                self.say(f"{self._result.acknowledged:,} writes acknowledged{doing and '; '}{doing}")
+        return True
+
+    def sleep_until(self, at_s: float) -> None:
+        """Wait until a time or Ctrl-C."""
+        self.wait_for(lambda: False, at_s - self.now_s())
+
+    def wait_for_write(self, since_s: float) -> str:
+        """Wait for the acknowledgment of a write that began after `since_s`. Return why none came, if none did."""
+
+        def has_written() -> bool:
+            return any(each.begun_s > since_s for each in list(self._clients.last_acknowledged.values()))
+
+        deadline_s = since_s + self._options.recovery_timeout_s
+        while not self.wait_for(has_written, min(SET_UP_AGAIN_S, deadline_s - self.now_s()), "waiting for a write"):
+            if self._bed.stop.is_set():
+                return ""
+            if self._bed.ask(self._application.is_in_backoff_after_kill):
+                deadline_s = min(self.now_s(), since_s + MAX_BACKOFF_S) + self._options.recovery_timeout_s
+            if self.now_s() >= deadline_s:
+                waited = f"no write was acknowledged for {self.now_s() - since_s:.0f} s"
+                return "; ".join([f"{waited} ({self._clients.last_error})", *self._explain_pods()])
+            # If a fault took the table with it, its writes are lost, but that need not end the test.
+            self._bed.loop.run(self._clients.set_up())
+        return ""
+
+    def wait_for_pods(self, timeout_s: float, steady_s: float = 0.0) -> str:
+        """Wait until all pods have been ready for `steady_s`, which one in a crash loop never is. Return why not."""
+        limit_s, since_s = self.now_s() + MAX_BACKOFF_S, self.now_s()
+
+        def are_ready() -> bool:
+            nonlocal since_s
+            if self._bed.ask(self._application.list_problems):
+                since_s = self.now_s()
+                return False
+            return self.now_s() >= since_s + steady_s
+
+        while not self.wait_for(are_ready, timeout_s + steady_s, "waiting for pods"):
+            if self._bed.stop.is_set():
+                break
+            if self.now_s() > limit_s or not self._bed.ask(self._application.is_in_backoff_after_kill):
+                return "; ".join(self._explain_pods()) or "its pods do not stay ready"
+        return ""
+
+    def _explain_pods(self) -> list[str]:
+        application = self._application
+        problems = self._bed.ask(application.list_problems)[:3]
+        for pod in self._bed.ask(lambda: [each for each in application.pods() if not application.is_ready(each)])[:1]:
+            with contextlib.suppress(ApiError, TimeoutError):
+                if line := self._bed.loop.run(application.read_last_log_line(pod)):
+                    problems.append(f"the last log line of {meta.name(pod)} is {line[:300]!r}")
+        return problems

@@ -1,0 +1,58 @@
+"""Prepares a Helm chart whose dependencies were never downloaded, since `helm template` rejects such a chart."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+from typing import Final
+
+from argosy._base import yaml_io
+from argosy._base.config_file.documents import decode_for_search
+from argosy._kube.objects.types import JsonObject
+
+CHART_FILE: Final = "Chart.yaml"
+MAX_DEPTH: Final = 4
+_DEPENDENCY_FILES: Final = (CHART_FILE, "requirements.yaml")
+_NOT_COPIED: Final = shutil.ignore_patterns(".git", ".venv", "venv", "vendor", "node_modules", "argosy-results")
+
+
+def list_missing(chart: Path) -> dict[str, Path | None]:
+    """Return each dependency that the chart's `charts` directory lacks, with its directory if it is a local one."""
+    present = {_read(file).get("name") for file in chart.glob(f"charts/*/{CHART_FILE}")}
+    present |= {re.sub(r"(-v?\d+\.\d.*)?\.tgz", "", file.name) for file in chart.glob("charts/*.tgz")}
+    missing = {}
+    for each in (each for name in _DEPENDENCY_FILES for each in _list_dependencies(chart / name)):
+        if each.get("name") not in present:
+            local = chart / str(each.get("repository")).removeprefix("file://")
+            missing[str(each.get("name"))] = local if (local / CHART_FILE).is_file() else None
+    return missing
+
+
+def copy_complete(chart: Path, target: Path, depth: int = 0) -> None:
+    """Copy a chart with its local dependencies, and without any mention of the other missing ones. Raises OSError."""
+    shutil.copytree(chart, target, ignore=_NOT_COPIED, ignore_dangling_symlinks=True, copy_function=shutil.copyfile)
+    for directory in (target, *target.glob("charts")):
+        directory.chmod(0o700)  # The checkout may be read-only.
+    missing = list_missing(chart)
+    local = {name: path for name, path in missing.items() if path and depth < MAX_DEPTH}
+    for index, path in enumerate(local.values()):
+        copy_complete(path, target / f"charts/local-dependency-{index}", depth + 1)
+    dropped = missing.keys() - local.keys()
+    for file in (target / name for name in _DEPENDENCY_FILES):
+        if listed := _list_dependencies(file):
+            kept = [each for each in listed if str(each.get("name")) not in dropped]
+            file.write_bytes(yaml_io.dump(_read(file) | {"dependencies": kept}))
+
+
+def _list_dependencies(file: Path) -> list[JsonObject]:
+    listed = _read(file).get("dependencies")
+    return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []
+
+
+def _read(file: Path) -> JsonObject:
+    try:
+        data = yaml_io.load(decode_for_search(file.read_bytes()))
+    except (yaml_io.YamlError, OSError):
+        return {}  # Helm reports it, unless the file is optional.
+    return data if isinstance(data, dict) else {}

@@ -1,0 +1,1 @@
+"""Kubernetes' rules: objects, kinds, versions, scheduling, network policies and CEL."""

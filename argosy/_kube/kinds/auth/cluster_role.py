@@ -1,0 +1,23 @@
+"""The ClusterRole kind: RBAC permissions for any namespace, cluster-scoped resources and non-resource URLs."""
+
+from __future__ import annotations
+
+from argosy._kube.kinds import columns
+from argosy._kube.kinds.auth import rbac
+from argosy._kube.kinds.kind import Kind
+
+CLUSTER_ROLE = Kind(
+    group=rbac.GROUP,
+    version="v1",
+    kind="ClusterRole",
+    plural="clusterroles",
+    singular="clusterrole",
+    namespaced=False,
+    default=rbac.default_role,
+    prepare_create=rbac.prepare_role,
+    prepare_update=rbac.prepare_role,
+    validate=rbac.validate_cluster_role,
+    allow_create_on_update=True,
+    name_is_path_segment=True,
+    columns=(columns.created_at_column("When the role was created."),),
+)

@@ -1,0 +1,1 @@
+"""The parts that `argosy._sdk.client.Client` is built from. Import the public ones from `argosy` itself."""

@@ -1,0 +1,1 @@
+"""The parts of `SyncClient`, which runs the asynchronous client in a thread."""

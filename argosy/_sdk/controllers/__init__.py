@@ -1,0 +1,1 @@
+"""Informers, work queues, leader election and Events, from which controllers are built."""

@@ -1,0 +1,1 @@
+"""Copies files to and from containers, as `kubectl cp` does."""

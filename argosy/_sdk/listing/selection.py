@@ -1,0 +1,60 @@
+"""Converts the `labels` and `fields` arguments of the client's calls into selector strings."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeAlias
+
+from argosy._kube.objects import errors
+
+Selection: TypeAlias = str | Mapping[str, Any]
+"""A selector in kubectl's syntax, or the values that labels or fields must have. Labels also take a LabelSelector."""
+
+
+def label_selector(labels: Selection | None) -> str:
+    """Return a label selector in kubectl's syntax. Raises ApiError 400 for an invalid mapping."""
+    if labels is None or isinstance(labels, str):
+        return labels or ""
+    from argosy._kube.objects import names, selectors
+
+    is_structured = isinstance(labels, Mapping) and labels.keys() <= {"matchLabels", "matchExpressions"}
+    structured = dict(labels) if is_structured else {"matchLabels": labels}
+    _check_strings((labels.get("matchLabels") or {}) if is_structured else labels, "labels")
+    try:
+        selector = selectors.from_label_selector(structured)
+    except selectors.SelectorError as error:
+        raise errors.bad_request(f"invalid labels: {error}") from None
+    for each in selector.requirements:
+        # The syntax has no escapes, so a comma in a value would otherwise start another requirement.
+        problems = [problem for value in each.values for problem in names.check_label_value(value)]
+        if problems := names.check_qualified_name(each.key) + problems:
+            raise errors.bad_request(f"invalid label {each}: {problems[0]}")
+    return str(selector)
+
+
+def field_selector(fields: Selection | None) -> str:
+    """Return a field selector in kubectl's syntax. Raises ApiError 400 for an invalid mapping."""
+    if fields is None or isinstance(fields, str):
+        return fields or ""
+    from argosy._kube.objects.field_selectors import escape_value
+
+    _check_strings(fields, "fields")
+    return ",".join(f"{path}={escape_value(value)}" for path, value in fields.items())
+
+
+def deletion_selectors(labels: Selection | None, fields: Selection | None) -> tuple[str, str]:
+    """Return the label and field selectors of a deletion. Raises ApiError 400 if one is invalid or None.
+
+    None usually comes from an object without a selector, which selects nothing. As no filter, it would delete all.
+    """
+    selectors = label_selector(labels), field_selector(fields)
+    has_only_null = isinstance(labels, Mapping) and None in labels.values() and not selectors[0]
+    if labels is None or fields is None or has_only_null:
+        given = "fields=None" if fields is None else f"labels={labels!r}"
+        raise errors.bad_request(f"cannot delete by {given}: pass a selector, or omit the argument for no filter")
+    return selectors
+
+
+def _check_strings(given: object, argument: str) -> None:
+    if not isinstance(given, Mapping) or not all(isinstance(each, str) for each in (*given, *given.values())):
+        raise errors.bad_request(f"invalid {argument} {given!r}: pass a selector string or a mapping of strings")

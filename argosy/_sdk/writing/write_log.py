@@ -1,0 +1,42 @@
+"""Tells an operator which watch events the client calls of its running handler will cause."""
+
+from __future__ import annotations
+
+import contextvars
+from collections import deque
+from contextlib import AbstractContextManager
+from typing import Final, NamedTuple
+
+from argosy._base.context_variables import Bound
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+
+DELETED: Final = "deleted"
+"""Stands in for the resourceVersion of a deletion, which its response does not have."""
+
+
+class Write(NamedTuple):
+    """The version of an object that a write produced."""
+
+    uid: str
+    version: str
+
+
+_log: contextvars.ContextVar[deque[Write] | None] = contextvars.ContextVar("write_log", default=None)
+
+
+def recording(log: deque[Write]) -> AbstractContextManager[None]:
+    """Append to `log` the writes of this block, and of the tasks and threads that inherit its context."""
+    return Bound(_log, log)
+
+
+def record(response: JsonObject, *, is_deletion: bool) -> None:
+    """Record the response to a write, if the caller is in a `recording` block."""
+    if (log := _log.get()) is None:
+        return
+    if uid := meta.uid(response):
+        log.append(Write(uid, meta.resource_version(response)))
+    if is_deletion:
+        log.append(Write(uid or (response.get("details") or {}).get("uid", ""), DELETED))
+        for item in () if uid else response.get("items") or ():
+            record(item, is_deletion=True)

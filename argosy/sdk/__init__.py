@@ -1,1 +1,0 @@
-"""The parts that `argosy.client.Client` is built from. Import the public ones from `argosy` itself."""

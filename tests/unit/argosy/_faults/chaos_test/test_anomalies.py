@@ -1,0 +1,111 @@
+"""Test which differences between a history and its final read are anomalies."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from argosy._faults.chaos_test.anomalies import check_reads, find_causes, list_uncertain_causes
+from argosy._faults.chaos_test.result import ChaosTestResult, FaultRun, FinalRead
+from tests.unit.argosy._faults.chaos_test.stores import check_writes, delete, read, write
+
+HISTORY = [write(1, 1, 2), write(2, 3, 4), write(3, 5, error="timed out"), write(4, 6, is_rejected=True)]
+
+
+@pytest.mark.parametrize(
+    ("final", "expected"),
+    [
+        (FinalRead({"a": [1, 2]}), {}),
+        (FinalRead({"a": [3, 2, 1]}), {}),
+        (FinalRead({"a": []}), {"lost": [1, 2]}),
+        (FinalRead({"a": [1, 2, 2, 3, 3]}), {"doubled": [2, 3]}),
+        (FinalRead({"a": [1, 2, 4]}), {"appeared": [4]}),
+        (FinalRead({"a": [1, "2x"]}), {"lost": [2], "unwritten": []}),
+        (FinalRead({"a": [1, 2], "b": [1, 2]}), {}),
+        (FinalRead({"a": [1, 2], "b": [1]}), {"lost": [2]}),
+        (FinalRead({"a": [2], "b": []}, is_current=False), {"lost": [1]}),
+    ],
+)
+def test_final_read_is_compared_with_what_clients_were_told(final: FinalRead, expected: dict) -> None:
+    found = check_writes(HISTORY, final)
+    assert {each.kind: [operation.value for operation in each.operations] for each in found} == expected
+
+
+@pytest.mark.parametrize(
+    ("deletion", "final", "expected"),
+    [
+        (delete(1, 3, 4), FinalRead({"a": []}), []),
+        (delete(1, 3, 4), FinalRead({"a": [], "b": [1]}), ["resurrected"]),
+        (delete(1, 3, 4), FinalRead({"a": [], "b": [1]}, is_current=False), []),
+        (delete(1, 3, 4), FinalRead({"a": [1], "b": []}, since=int(3.5e9)), []),
+        (delete(1, 3, error="timed out"), FinalRead({"a": [1], "b": []}), []),
+        (delete(1, 3, is_rejected=True), FinalRead({"a": [1]}), []),
+        (delete(1, 3, is_rejected=True), FinalRead({"a": []}), ["lost"]),
+    ],
+)
+def test_only_a_deletion_with_a_known_outcome_accuses(deletion: object, final: FinalRead, expected: list) -> None:
+    assert [each.kind for each in check_writes([write(1, 1, 2), deletion], final)] == expected
+
+
+@pytest.mark.parametrize(
+    ("found", "is_stale"),
+    [(read([], 2.2, 2.8), True), (read([], 2.5, 3.5), False), (read([1], 3.5, 5), False), (read([1], 5, 6), True)],
+)
+def test_a_deletion_takes_effect_between_its_request_and_its_response(found: object, is_stale: bool) -> None:
+    (result := passing_result()).operations = [write(1, 1, 2), delete(1, 3, 4), found]
+    check_reads(result, 100)
+    assert [each.kind for each in result.anomalies] == ["stale"] * is_stale
+
+
+def test_without_a_read_in_between_the_fault_that_hit_the_pod_which_lacks_a_write_is_blamed() -> None:
+    faults = [FaultRun(number, "lose-volume", "", number, number, pods=[f"db-{number}"]) for number in (1, 2)]
+    assert count_causes(faults, [write(1, 0.1), write(2, 0.2)], lacking={1: {"db-1"}, 2: {"db-2"}}) == {1: 1, 2: 1}
+
+
+def count_causes(*arguments: object, **options: object) -> dict[int, int]:
+    return {number: len(found) for number, found in find_causes(*arguments, **options).items()}
+
+
+def test_a_loss_on_some_pods_names_them() -> None:
+    (anomaly,) = check_writes(HISTORY, FinalRead({"a": [1, 2], "b": [1]}))
+    assert anomaly.text.startswith("1 acknowledged write was lost on b; the first is value 2")
+
+
+def test_a_loss_is_attributed_to_the_next_fault_that_took_effect() -> None:
+    faults = [FaultRun(1, "kill", "", 1, 2), FaultRun(2, "kill", "", 3, 4, "failed"), FaultRun(3, "kill", "", 5, 6)]
+    assert count_causes(faults, [write(1, 0.5), write(2, 2.5), write(3, 5.5), write(4, 9)]) == {1: 1, 3: 3}
+    assert count_causes(faults, [write(1, 0.5)], kept_after={1: 1}) == {3: 1}
+
+
+@pytest.mark.parametrize(
+    ("kind", "was_checked", "causes"),
+    [("pause", True, {1: 3}), ("pause", False, {2: 3}), ("partition", False, {1: 1, 2: 2})],
+)
+def test_without_a_read_in_between_a_power_cut_is_the_likelier_cause(
+    kind: str, was_checked: bool, causes: dict
+) -> None:
+    isolated, elsewhere = write(2, 3, 3), replace(write(3, 3, 3), pod="majority")
+    first = FaultRun(1, kind, "", 2, 4, was_checked=was_checked, pods=[isolated.pod])
+    faults = [first, FaultRun(2, "power-cut", "", 5, 6, lost=1)]
+    assert count_causes(faults, [write(1, 1, 1), isolated, elsewhere]) == causes
+    assert bool(list_uncertain_causes(faults)) is not was_checked
+
+
+def passing_result() -> ChaosTestResult:
+    operations = [write(1, 1, 2), read([1], 3, 4)]
+    faults = [FaultRun(1, "kill", "", 1, 2)]
+    return ChaosTestResult("sts/db", "redis", 1, "argosy_1", operations=operations, faults=faults, read_from=["a"])
+
+
+@pytest.mark.parametrize("evidence", ["operations", "faults", "read_from"])
+def test_passing_needs_writes_faults_and_a_final_read(evidence: str) -> None:
+    result = passing_result()
+    assert result.exit_code == 0
+    setattr(result, evidence, [])
+    assert result.exit_code == 3
+
+
+@pytest.mark.parametrize(("budget", "exit_code"), [(3, 0), (2, 3)])
+def test_linearizability_is_inconclusive_beyond_its_budget(budget: int, exit_code: int) -> None:
+    check_reads(result := passing_result(), budget)
+    assert result.exit_code == exit_code
