@@ -276,6 +276,6 @@ def real_host() -> Host:
 
 
 def replace_real(host: Host) -> None:
-    """Make `real_host` return `host`. `argosy._servers.daemon.fault_controls` calls this at startup to inject faults."""
+    """Make `real_host` return `host`. `argosy._servers.daemon.fault_controls` calls this to inject faults."""
     global _real  # noqa: PLW0603  # one machine per process
     _real = host

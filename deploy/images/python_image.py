@@ -44,7 +44,7 @@ UNUSED_STDLIB: Final = frozenset(
         "pydoc_data",
     )
 )
-CLUSTER_PACKAGES: Final = frozenset(("control_plane", "node_agent", "etcd", "deploy", "ui", "cli", "testing"))
+CLUSTER_PACKAGES: Final = frozenset(("control_plane", "node_agent", "etcd", "deploy", "_faults", "cli", "testing"))
 """The parts of Argosy that a client does not use."""
 _UNCHECKED_PYC: Final = importlib.util.MAGIC_NUMBER + (1).to_bytes(4, "little") + bytes(8)
 """The header of bytecode that is used without a look at its source (PEP 552)."""

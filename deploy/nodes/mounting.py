@@ -27,7 +27,7 @@ def check_call(result: int, what: str) -> None:
 
 
 def list_mount_points() -> set[str]:
-    """Return the mount points of this namespace. A node's PID 1 does not import `argosy._base.files.mounts` for this."""
+    """Return the mount points of this namespace. `argosy._base.files.mounts` is too large for PID 1."""
     with open("/proc/self/mountinfo", "rb") as file:
         return {os.fsdecode(line.split()[4].decode("unicode_escape").encode("latin-1")) for line in file}
 

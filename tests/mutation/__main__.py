@@ -11,7 +11,7 @@ These commands sample the code that guards data, and the code that users' progra
     mutate=".venv/bin/python -m tests.mutation --seed SEED"
     U=tests/unit S=control_plane/apiserver/state/storage N=control_plane/autoscaler/nodes L=deploy/lifecycle
     $mutate $S/{at_most_once,write_tags,revisions}.py argosy/_kube/api_types/quantities.py --count 26 \
-      --tests $U/$S $U/argosy/api_types/test_quantities.py tests/sim/test_lost_replies.py
+      --tests $U/$S $U/argosy/_kube/api_types/test_quantities.py tests/sim/test_lost_replies.py
     $mutate etcd/consensus/{pre_vote,data_check}.py etcd/snapshot_file/restore.py --count 34 \
       --tests $U/etcd/consensus/test_{scripts,pre_vote,data_check}.py $U/etcd/snapshot_file
     $mutate $N/{guard,ownership}.py --count 20 --tests $U/$N
@@ -20,9 +20,9 @@ These commands sample the code that guards data, and the code that users' progra
       $U/deploy/linux/test_children.py
 
     U=tests/unit/argosy
-    $mutate argosy/_faults/explore/core --tests $U/explore --count 23
+    $mutate argosy/_faults/explore/core --tests $U/_faults/explore --count 23
     $mutate argosy/_sdk/operators argosy/_sdk/custom_resources --count 42 \
-      --tests $U/operators $U/custom_resources $U/sdk/test_requests.py
+      --tests $U/_sdk/operators $U/_sdk/custom_resources $U/_sdk/test_requests.py
     $mutate argosy/_sdk argosy/{client,controller,discovery,election,events,informer,sync_client,work_queue}.py \
       --tests $U/test_{client,controller,election,events,informer,sync_client,work_queue}.py \
       $U/sdk $U/operators/test_endpoints.py --count 55

@@ -28,17 +28,17 @@ PRODUCERS = {
     "clusters": "cli.clusters.clusters:_describe",
     "doctor": "cli.machines.doctor:doctor",
     "doctor .checks": "deploy.machine.checks.result:CheckResult",
-    "explore": "explore.core.report:build_json cli.faults.explore:explore",
+    "explore": "_faults.explore.core.report:build_json cli.faults.explore:explore",
     "image cache list": "cli.components.image_cache:list_registries",
     "image store list": "cli.components.image_store:list_entries",
     "image store list .entries": "deploy.images.store.entries:EntryStatus",
     "image list": "cli.components.image:list_images",
     "image list .nodes.images": "deploy.images.node_images:NodeImage",
     "service url": "deploy.lifecycle.host_access.service_urls:ServiceUrl",
-    "simulate": "simulation.report.json_output:render_json",
-    "simulate .variants": "simulation.result:Variant",
-    "simulate .variants.runs.totals": "simulation.report.totals:Totals",
-    "simulate .variants.spread": "simulation.report.totals:Spread",
+    "simulate": "_faults.simulation.report.json_output:render_json",
+    "simulate .variants": "_faults.simulation.result:Variant",
+    "simulate .variants.runs.totals": "_faults.simulation.report.totals:Totals",
+    "simulate .variants.spread": "_faults.simulation.report.totals:Spread",
     "status": """
         deploy.supervisor.status:collect_status cli.diagnosis.status:status
         cli.diagnosis.status:_add_etcd_problems cli.diagnosis.status:_add_node_states
@@ -53,7 +53,7 @@ PRODUCERS = {
     "template list .templates": "cli.clusters.template:_inspect",
     "token list": "cli.machines.token:_as_json",
     "why": "cli.diagnosis.why:why",
-    "why .explanations": "why.explanation:Explanation",
+    "why .explanations": "_diagnosis.why.explanation:Explanation",
 }
 """The records and functions under `argosy` that produce each command's output, or a part of it."""
 

@@ -27,7 +27,8 @@ PRELOADED = [
             "machine.preflight", "chaos.api", "chaos.fault_objects", "images.node_images",
         )
     ),
-    *("argosy.cli.startup.resume", "argosy._diagnosis.why.diagnosis", "argosy._sdk.raw_response", "argosy._base.pb.cri_pb2"),
+    *("argosy.cli.startup.resume", "argosy._diagnosis.why.diagnosis", "argosy._sdk.raw_response"),
+    "argosy._base.pb.cri_pb2",
     *("tests.crash.launcher", "tests.e2e.commands"),
 ]  # fmt: skip
 _reaping = threading.Lock()

@@ -35,27 +35,10 @@ _TRIGGERS = f"{_EVENT_DRIVEN}/triggers"
 UNIT_TESTS = (
     "test_library_internals.py",
     f"{_MACHINE}/test_kubectl.py",
-    *(
-        f"argosy/{name}"
-        for name in (
-            "base/test_optional_dependencies.py",
-            "wire/test_pki.py",
-            "cel",
-            "custom_resources",
-            "daemon/test_tracing.py",
-            "operators",
-            "recording",
-            "sdk",
-            "simulation/core",
-            "tasks",
-            "yaml_io",
-            "wire/http2/test_headers.py",
-        )
-    ),
-    *(
-        f"argosy/{name}"
-        for name in ("wire/test_http.py", "wire/test_rpc.py", "cli/test_app.py", "cli/test_app_help.py")
-    ),
+    *(f"argosy/_base/{name}" for name in ("test_optional_dependencies.py", "tasks", "yaml_io")),
+    *(f"argosy/_wire/{name}.py" for name in ("test_pki", "test_http", "test_rpc", "http2/test_headers")),
+    *(f"argosy/{name}" for name in ("_kube/cel", "_sdk", "_servers/daemon/test_tracing.py", "_diagnosis/recording")),
+    *(f"argosy/{name}" for name in ("_faults/simulation/core", "cli/test_app.py", "cli/test_app_help.py")),
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("client_ca_list", "bodies", "connections", "http2")),
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("long_lists", "watches")),
     f"{_API_SERVER}/edges/rpc",

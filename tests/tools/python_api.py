@@ -15,7 +15,14 @@ from pathlib import Path
 
 OUTPUT_PATH = Path(__file__).resolve().parents[2] / "docs/reference/python-api.md"
 SUBJECTS_DIRECTORY = OUTPUT_PATH.with_name("python")
-PUBLIC_MODULES = ("argosy", "argosy.testing", "argosy.chaos", "argosy.aggregated", "argosy.testcontainers")
+PUBLIC_MODULES = (
+    "argosy",
+    "argosy.testing",
+    "argosy.chaos",
+    "argosy.aggregated",
+    "argosy.testcontainers",
+    "argosy.why.live",
+)
 INTERNAL_MEMBERS = {
     *("ArgosyContainer.new_path", "ArgosyContainer.move_out"),
     *("Client.call", "Client.stream", "Client.write_options", "Client.pause"),
@@ -64,25 +71,26 @@ class Subject:
 
 
 SUBJECTS = (
-    Subject("client", "Client and errors", "client discovery objects.errors sdk"),
+    Subject("client", "Client and errors", "_sdk _kube.objects.errors"),
     Subject(
         "resources",
         "Resources and pods",
-        "sdk.resource sdk.results sdk.pods sdk.process sdk.port_forward sdk.conflicts",
+        "_sdk.resource _sdk.results _sdk.pods _sdk.process _sdk.port_forward _sdk.conflicts",
     ),
-    Subject("sync-client", "Sync client", "sync_client sdk.sync_handles sdk.loop_thread"),
-    Subject("objects", "Object helpers", "objects"),
-    Subject("custom-resources", "Custom resources", "custom_resources"),
-    Subject("operators", "Operators and webhooks", "operators"),
-    Subject("informers", "Informers", "informer"),
-    Subject("controllers", "Controllers", "controller election events host work_queue"),
+    Subject("sync-client", "Sync client", "_sdk.sync_client _sdk.blocking"),
+    Subject("objects", "Object helpers", "_kube.objects"),
+    Subject("custom-resources", "Custom resources", "_sdk.custom_resources"),
+    Subject("operators", "Operators and webhooks", "_sdk.operators"),
+    Subject("informers", "Informers", "_sdk.controllers.informer"),
+    Subject("controllers", "Controllers", "_sdk.controllers _base.host"),
     Subject("testing", "Test clusters", "testing"),
     Subject("simulation", "Simulated clusters", "testing.simulated testing.failures.SimulationFailed"),
-    Subject("faults", "Cluster and API faults", "deploy.faults"),
+    Subject("faults", "Cluster and API faults", "_faults.api deploy.faults"),
     Subject("pod-faults", "Pod faults", "deploy.faults.pods"),
     Subject("chaos-tests", "Chaos tests", "_faults.chaos_test"),
-    Subject("aggregated", "Aggregated API servers", "control_plane"),
+    Subject("aggregated", "Aggregated API servers", "_sdk.aggregated _sdk.reviews"),
     Subject("testcontainers", "Testcontainers", "testcontainers"),
+    Subject("why", "Diagnosis", "_diagnosis.why"),
 )
 
 

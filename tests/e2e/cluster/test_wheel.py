@@ -229,7 +229,12 @@ def test_the_sdk_needs_no_server(sdk: Path, tmp_path: Path) -> None:
     program = f"""
 import argosy, importlib.util, sys
 assert argosy.__path__[0].startswith({str(sdk.parent)!r}), argosy.__path__
-import argosy._sdk.client, argosy._sdk.connection, argosy._sdk.controllers.controller, argosy._sdk.discovery, argosy._sdk.controllers.election, argosy._sdk.watch
+import argosy._sdk.client
+import argosy._sdk.connection
+import argosy._sdk.controllers.controller
+import argosy._sdk.discovery
+import argosy._sdk.controllers.election
+import argosy._sdk.watch
 import argosy._sdk.controllers.informer, argosy._sdk.pods, argosy._wire.grpc_client, argosy._kube.kinds
 there = [name for name in {SERVERS_ONLY!r} if importlib.util.find_spec(name)]
 assert not there, there

@@ -122,7 +122,7 @@ def test_an_interrupted_shard_finishes_its_cleanup(tmp_path: Path, send, number)
     )
     with subprocess.Popen(
         [sys.executable, "-c", code],
-        cwd=Path(shards.__file__).parents[1],
+        cwd=Path(shards.__file__).parents[2],
         env={**os.environ, "PYTHONPATH": str(tmp_path)},
         stdout=subprocess.PIPE,
         text=True,

@@ -26,7 +26,7 @@ _BUILT_IN: Final[dict[str, Callable[[Address], Workload]]] = {
 }
 _FILES: Final = {"mysql": "pymysql", "mongodb": "pymongo", "amqp": "aiormq"}
 """The workloads that are ordinary files among the examples, with their libraries. Each has an extra of its name."""
-_FILES_DIR: Final = Path(__file__).parents[3] / "examples" / "workloads"
+_FILES_DIR: Final = Path(__file__).parents[3] / "deploy/examples/workloads"
 _TAKING_OPTIONS: Final = ("http", "https", "mongodb", "amqp")
 
 

@@ -10,7 +10,8 @@ from tests.unit.small_disk import small_disk
 
 def run(path: Path, code: str) -> str:
     """Run code in a process that logs to `path`, and return its stderr."""
-    start = "import os, sys, threading; from argosy._base import logs; logs.setup(file=sys.argv[1]); log = logs.get('t')\n"
+    start = "import os, sys, threading; from argosy._base import logs\n"
+    start += "logs.setup(file=sys.argv[1]); log = logs.get('t')\n"
     return subprocess.run(
         [sys.executable, "-c", start + code, path], capture_output=True, text=True, check=False
     ).stderr

@@ -110,7 +110,7 @@ def test_a_wrong_setting_is_named(root: Path, text: str, message: str) -> None:
 
 
 def test_the_reference_describes_every_setting() -> None:
-    page = (Path(__file__).parents[4] / "docs/reference/explore.md").read_text()
+    page = (Path(__file__).parents[5] / "docs/reference/explore.md").read_text()
     assert tuple(field.name for field in FIELDS) == Configuration.__struct_encode_fields__
     assert [field.name for field in FIELDS if f"| `{field.name}` | {field.help} |" not in page] == []
 

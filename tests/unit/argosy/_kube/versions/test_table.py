@@ -12,7 +12,7 @@ from argosy.control_plane.apiserver.types.schema.catalog import ref_name
 from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION
 from tests.unit.control_plane.apiserver.types.schema.all_versions import definitions_of_all_versions
 
-ROOT = Path(__file__).parents[4]
+ROOT = Path(__file__).parents[5]
 GATED_PATHS = list(expand_paths(" ".join(gate.fields for gate in GATES.values())))
 
 
@@ -42,7 +42,8 @@ def test_every_field_and_resource_exists() -> None:
 
 
 def test_code_reads_every_entry_without_fields_and_no_other_name() -> None:
-    folders = "argosy/_kube/kinds argosy/_kube/objects argosy/_kube/scheduling argosy/_servers/daemon control_plane deploy/config node_agent"
+    folders = "argosy/_kube/kinds argosy/_kube/objects argosy/_kube/scheduling argosy/_servers/daemon argosy/_sdk"
+    folders += " control_plane deploy/config node_agent"
     source = "".join(file.read_text() for folder in folders.split() for file in (ROOT / folder).rglob("*.py"))
     tables = "".join(file.read_text() for file in (ROOT / "argosy/_kube/api_types/tables").rglob("*.py"))
     source += "".join(f'versions.is_enabled("{name}")' for name in re.findall(r"!(\w+)", tables))

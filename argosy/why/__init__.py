@@ -1,0 +1,1 @@
+"""`argosy why` as a Python API. Import its functions from `argosy.why.live`."""
