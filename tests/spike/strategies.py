@@ -63,7 +63,7 @@ class CpuScaling:
         cluster.wait("hpa/shop", "condition=ScalingActive", timeout_s=90)
 
     def load(self, cluster: Cluster, rate: float) -> list[str]:
-        script = str(Path(__file__).parents[1] / "load.py")
+        script = str(Path(__file__).parents[1] / "support/load.py")
         url = f"http://{cluster_ip(cluster, 'shop')}/cgi-bin/buy"
         return [sys.executable, script, url, str(rate), "--every-second"]
 

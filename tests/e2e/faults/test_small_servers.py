@@ -86,21 +86,22 @@ def build_objects(server: type[Server], namespace: str) -> Iterator[dict]:
 
 @pytest.mark.parametrize("name", SERVERS)
 def test_the_verdict_is_right(lab: Cluster, name: str, tmp_path: Path) -> None:
-    server, namespace, (first_seed,) = SERVERS[name], name.lower(), choose_seeds(1, otherwise=1)
+    server, (first_seed,) = SERVERS[name], choose_seeds(1, otherwise=1)
 
     def run_test(seed: int) -> ChaosTestResult:
         workload = "deleting_workload.py" if server.can_delete else "workload.py"
         files = {"workload": SOURCES / workload, "report": tmp_path / f"{seed}.html"}
-        options = choose_options(server, seed)
-        return lab.chaos.test(*list_targets(server), namespace=namespace, check=False, **files, **options)
+        # Each attempt gets new pods, because a stale lease from the last one would lose a write before any fault.
+        options, namespace = choose_options(server, seed), f"{name.lower()}-{seed}"
+        namespaces.create(lab, namespace)
+        try:
+            for obj in build_objects(server, namespace):
+                lab.apply(obj)
+            return lab.chaos.test(*list_targets(server), namespace=namespace, check=False, **files, **options)
+        finally:
+            namespaces.delete(lab, namespace)
 
-    namespaces.create(lab, namespace)
-    try:
-        for obj in build_objects(server, namespace):
-            lab.apply(obj)
-        check_verdict(server, first_seed, run_test)
-    finally:
-        namespaces.delete(lab, namespace)
+    check_verdict(server, first_seed, run_test)
 
 
 def test_a_loss_late_in_an_operators_upgrade_is_found(lab: Cluster, tmp_path: Path) -> None:
