@@ -16,7 +16,7 @@ from argosy.deploy.config import loopback_registries
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.linux.files import write_private
-from argosy.deploy.nodes import containerd
+from argosy.deploy.nodes import containerd, runtime_wrappers
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.nodes.units.files import GENERATED_DIR
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
@@ -55,7 +55,7 @@ def _renew_node(pid: int, files: dict[str, str], mounts: Sequence[Mount]) -> Non
     if _read(root + containerd.CONFIG_PATH) != files[containerd.CONFIG_PATH]:
         write_private(mark, "")
     for path, text in files.items():
-        write_private(root + path, text)
+        write_private(root + path, text, mode=0o700 if path in runtime_wrappers.PATHS.values() else 0o600)
     if os.path.exists(copy := root + GENERATED_DIR + containerd.CONFIG_PATH):
         write_private(copy, files[containerd.CONFIG_PATH])
     if not os.path.exists(mark):

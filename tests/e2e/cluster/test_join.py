@@ -263,7 +263,7 @@ def test_host_path_volumes_see_the_real_host(joined: JoinSite, tmp_path: Path) -
             cat $folder/{marks[0].name} && echo seen >$folder/{marks[0].name}
         done
         ls /host/var/log/pods | grep -c default_agent_
-        ls /host/etc/argosy
+        ls /host/etc/argosy/services.json
         sleep 1000"""
     container = {
         "name": "c",
@@ -284,7 +284,7 @@ def test_host_path_volumes_see_the_real_host(joined: JoinSite, tmp_path: Path) -
         metadata = {"name": "agent", "namespace": "default"}
         joined.cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
         joined.cluster.wait("pod/agent", "condition=Ready")
-        shown = ["process", *(str(mark.parent) for mark in marks), "1", "services.json"]
+        shown = ["process", *(str(mark.parent) for mark in marks), "1", "/host/etc/argosy/services.json"]
         joined.cluster.eventually(lambda: joined.kubectl("logs", "agent").split(), equals=shown)
         assert {mark.read_text() for mark in marks} == {"seen\n"}
         assert not Path("/etc/argosy").exists(), "what the node needs in /etc is its own"
