@@ -15,7 +15,7 @@ import pytest
 
 from argosy._base.host import RealRng
 from argosy.deploy.faults.components import LocalCluster
-from argosy.deploy.images.store import entries
+from argosy.deploy.images.store import entries, users
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
@@ -93,4 +93,8 @@ def image_store(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Give the test its own image store, which does not exist yet, on the file system of the layout's nodes."""
     directory = Path(layout.images_dir, "test störe")
     monkeypatch.setattr(entries, "USER_STORE_DIR", str(directory))
+    # The machine's other clusters and templates link to the real store, whose entries can have the same names.
+    list_links = users._list_node_links
+    monkeypatch.setattr(users, "_list_node_links", lambda: (one for one in list_links() if layout.name in one[0]))
+    monkeypatch.setattr(users, "_list_template_links", list)
     return directory
