@@ -39,6 +39,7 @@ from tests.runner.sessions import (
     summarize,
     wait_for_all,
 )
+from tests.runner.speeds import has_short_tests
 from tests.runner.targets import QUEUE_SESSIONS, UNIT_SESSIONS
 
 NICE_COMMAND = ("nice", "-n", "5")
@@ -78,7 +79,11 @@ def main(
 
 def _at_speed(speed: str, sessions: Sessions) -> Sessions:
     """Select one speed. The names differ too, so that neither run replaces the other's results."""
-    return {f"{name}-{speed}": (*arguments, f"--speed={speed}") for name, arguments in sessions.items()}
+    # pytest loads the conftest.py of every directory that it is given, even if it then collects nothing there.
+    return {
+        f"{name}-{speed}": (*(each for each in given if speed == "slow" or has_short_tests(each)), f"--speed={speed}")
+        for name, given in sessions.items()
+    }
 
 
 if __name__ == "__main__":

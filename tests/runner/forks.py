@@ -24,11 +24,11 @@ PRELOADED = [
             "lifecycle.addons", "lifecycle.backup.restore", "lifecycle.backup.create", "lifecycle.recording",
             "lifecycle.image_loading", "lifecycle.crash_safety.node_boots", "lifecycle.store.store_health",
             "lifecycle.credentials.certificates", "lifecycle.credentials.user_kubeconfigs", "lifecycle.cleanup",
-            "machine.preflight", "chaos.api", "chaos.fault_objects", "images.node_images",
+            "machine.preflight", "faults.fault_objects", "images.node_images",
         )
     ),
     *("argosy.cli.startup.resume", "argosy._diagnosis.why.diagnosis", "argosy._sdk.raw_response"),
-    "argosy._base.pb.cri_pb2",
+    *("argosy._base.pb.cri_pb2", "argosy._faults.api"),
     *("tests.crash.launcher", "tests.e2e.commands"),
 ]  # fmt: skip
 _reaping = threading.Lock()

@@ -29,7 +29,10 @@ SHORT_TESTS = (
     "tests/e2e/cluster/test_readme.py",
 )
 """The beginnings of node IDs. The end-to-end tests among them share one cluster."""
-NEEDING_MORE = ()
+NEEDING_MORE = (
+    *(f"tests/unit/control_plane/autoscaler/{path}/" for path in ("clouds", "event_driven/triggers")),
+    *(f"tests/unit/argosy/_faults/{path}/" for path in ("chaos_test/workloads", "simulation/history")),
+)
 """The unit tests that need a package which only `make test-slow` installs, such as a database."""
 
 
@@ -45,9 +48,10 @@ def is_slow(node_id: str) -> bool:
     return node_id.startswith("tests/") and not node_id.startswith(SHORT_TESTS)
 
 
-def has_short_tests(file: str) -> bool:
-    """Return whether `make test` must import a file. It may lack the libraries of the others."""
-    return not is_slow(file) or any(test.startswith(file) for test in SHORT_TESTS)
+def has_short_tests(path: str) -> bool:
+    """Return whether `make test` must collect a file or directory. It may lack the libraries of the others."""
+    path += "" if path.endswith(".py") else "/"
+    return not is_slow(path) or any(test.startswith(path) for test in SHORT_TESTS)
 
 
 def main() -> None:

@@ -21,7 +21,7 @@ def run(directory: Path, limit_s: float, near: str, further: str, check: str = "
     )
     plan = "quick.Plan(['test_near.py'], ['test_further.py'], ['test_slow.py'])"
     call = f"quick.run_and_report({plan}, {limit_s}, 0, ['{check}'], pathlib.Path('cache').resolve())"
-    code = f"import pathlib, sys; sys.path.insert(0, '{ROOT}'); from tests import quick; sys.exit({call})"
+    code = f"import pathlib, sys; sys.path.insert(0, '{ROOT}'); from tests.runner import quick; sys.exit({call})"
     done = subprocess.run([sys.executable, "-c", code], cwd=directory, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout + done.stderr
 

@@ -118,7 +118,7 @@ def test_an_interrupted_shard_finishes_its_cleanup(tmp_path: Path, send, number)
     # A script's background job inherits SIGINT as ignored, and these tests may run under nohup.
     code = (
         "import signal; signal.signal(signal.SIGINT, signal.SIG_IGN); signal.signal(signal.SIGHUP, signal.SIG_DFL);"
-        "from tests import shards; shards.run_shards({'slow': ['slow_cleanup'], 'next': ['__hello__']})"
+        "from tests.runner import shards; shards.run_shards({'slow': ['slow_cleanup'], 'next': ['__hello__']})"
     )
     with subprocess.Popen(
         [sys.executable, "-c", code],
