@@ -32,6 +32,7 @@ SHORT_TESTS = (
 NEEDING_MORE = (
     *(f"tests/unit/control_plane/autoscaler/{path}/" for path in ("clouds", "event_driven/triggers")),
     *(f"tests/unit/argosy/_faults/{path}/" for path in ("chaos_test/workloads", "simulation/history")),
+    "tests/unit/argosy/_faults/simulation/model/metrics/test_promql.py",
 )
 """The unit tests that need a package which only `make test-slow` installs, such as a database."""
 

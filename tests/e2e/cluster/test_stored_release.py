@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import shutil
 import sys
 from collections.abc import Iterator
@@ -19,6 +20,7 @@ from argosy.testing import Cluster, run
 from tests.stored import IMAGES, RELEASES
 from tests.stored.reservation import lock_name
 from tests.stored.write_release import IMAGE_FILE, IMAGE_TEXT, NAME, PODS, SHELF, TAR_FLAGS
+from tests.support.ports import free_ports
 
 pytestmark = [
     pytest.mark.root,
@@ -87,6 +89,8 @@ def check_pods(cluster: Cluster) -> None:
 @each([*RELEASES, *IMAGES])
 def test_a_cluster_starts_with_its_objects_volumes_and_images(archive: Path, cluster: Cluster) -> None:
     extract_with_images(archive, NAME)
+    config = cluster.state / "cluster.json"  # Another test's cluster may have the default port.
+    config.write_text(json.dumps(json.loads(config.read_bytes()) | {"port": free_ports(1)[0]}))
     cluster.argosy("start", timeout_s=180)
     check_objects(cluster)
     if archive.name.startswith("release-0.4.0"):
