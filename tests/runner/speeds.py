@@ -20,7 +20,7 @@ MAX_SHORT_CPU_S = 1.5
 SHORT_TESTS = (
     "tests/sim/test_world.py::test_seed[84831]",
     "tests/e2e/workloads/test_demo.py",
-    "tests/e2e/workloads/test_daemonset.py::test_every_node_runs_one_daemon_pod",
+    "tests/e2e/workloads/test_daemonset.py",
     "tests/e2e/workloads/test_jobs.py",
     "tests/e2e/workloads/test_statefulset.py",
     "tests/e2e/network/test_service_kinds.py",
@@ -28,7 +28,10 @@ SHORT_TESTS = (
     "tests/e2e/api/test_sdk.py",
     "tests/e2e/cluster/test_readme.py",
 )
-"""The beginnings of node IDs. The end-to-end tests among them share one cluster."""
+"""The beginnings of node IDs. The end-to-end ones share one cluster.
+
+Name a whole file if its tests build on each other.
+"""
 NEEDING_MORE = (
     *(f"tests/unit/control_plane/autoscaler/{path}/" for path in ("clouds", "event_driven/triggers")),
     *(f"tests/unit/argosy/_faults/{path}/" for path in ("chaos_test/workloads", "simulation/history")),
