@@ -243,8 +243,8 @@ def template_state(site: Site) -> str:
 
 
 def follow_template_advice(site: Site) -> None:
-    """Start a cluster that a killed save has left stopped, and remove a template that is listed as incomplete."""
-    if site.listed_as() != "running":
+    """Start a cluster that a killed save has left stopped or starting, and remove an incomplete template."""
+    if site.listed_as() != "running" or site.ask("status")[0] != 0:
         site.run("start")
     if template_state(site) == "incomplete":
         site.run(REMOVE_TEMPLATE)

@@ -69,17 +69,18 @@ def save(
         asyncio.run(jobs.wait_for_jobs(layout, config))
         saving.check_can_save(layout, config)  # The wait may have taken minutes.
     try:
-        _stop_and_save(layout, config, template, replace=replace)
+        try:
+            _stop_and_save(layout, config, template, replace=replace)
+        except Exception:
+            if start:
+                _start_again(layout, config)
+            raise
+        if start:
+            _start_again(layout, config)
     except KeyboardInterrupt:
         again = f"{program_name()} start{cluster_name_flag(name)}"
         print(f"\nCluster {name!r} may be stopped. Run `{again}` to start it.", file=sys.stderr)
         raise
-    except Exception:
-        if start:
-            _start_again(layout, config)
-        raise
-    if start:
-        _start_again(layout, config)
     print(f"Run `{program_name()} up --template {template} --name NEW` to start a copy.")
 
 
