@@ -63,7 +63,8 @@ class Selection:
         self._skipped: set[str] = set()
 
     def pytest_ignore_collect(self, collection_path: Path, config: pytest.Config) -> bool | None:
-        if self._speed == "short" and (collection_path.match("test_*.py") or collection_path.is_dir()):
+        is_ours = collection_path.is_relative_to(config.rootpath / "tests")
+        if self._speed == "short" and is_ours and (collection_path.match("test_*.py") or collection_path.is_dir()):
             return not speeds.has_short_tests(collection_path.relative_to(config.rootpath).as_posix()) or None
         return None
 
