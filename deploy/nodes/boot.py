@@ -25,9 +25,7 @@ if __name__ == "__main__":  # A script that runs with -I -S does not find its ow
 
 from argosy._base.files.paths import follow_links
 from argosy._base.syscalls import check_libc_result, libc
-from argosy.deploy.nodes.host_files import mount_root
-from argosy.deploy.nodes.mounting import (
-    MNT_DETACH,
+from argosy.deploy.linux.mounting import (
     MS_BIND,
     MS_NODEV,
     MS_NOEXEC,
@@ -38,9 +36,12 @@ from argosy.deploy.nodes.mounting import (
     MS_SLAVE,
     bind_mount,
     clone_mount_tree,
+    detach,
+    hide_other_directories,
     mount,
     mount_overlay,
 )
+from argosy.deploy.nodes.host_files import mount_root
 
 CLONE_NEWCGROUP = 0x02000000  # A Python that was built for old kernels, as conda's is, lacks it.
 PR_SET_CHILD_SUBREAPER = 36
@@ -72,6 +73,8 @@ BootSpec = dict[str, Any]
 - `system_dirs`, `hidden_dirs`, `installation`, `links`: see `argosy.deploy.nodes.host_view.HostView`. The
   installation is also in `binds`.
 - `binds`: bind mounts as (host path, node path, writable).
+- `image_store`, `image_entries`: the store's directory, and the entries that the node links to, which are all that
+  it sees there (`argosy.deploy.images.store.node_view`).
 - `propagation`: HostToContainer or Bidirectional by node path, for the bind mounts that are not private.
 - `covers`: private directories as (node path, host directory with the initial contents, or empty).
 - `files`, `private`, `executable`: the contents to write at each boot by path, and the paths that only root may read
@@ -183,6 +186,9 @@ def build_root(spec: BootSpec) -> str:
         os.makedirs(root + resolve_in_root(root, path), exist_ok=True)
     mount_private_dirs(spec, writes_dir, root)
     mount_kernel_filesystems(root, spec)
+    if store := spec.get("image_store"):
+        bind_mount(store, store_in_root := root + resolve_in_root(root, store), read_only=True)
+        hide_other_directories(store_in_root, spec["image_entries"])
     for source, given, writable in spec["binds"]:
         tree, target = trees.pop((source, given), None), resolve_in_root(root, given)
         if _needs_bind_mount(source, target, root):
@@ -290,7 +296,7 @@ def mount_on_host_root(spec: BootSpec) -> None:
         os.close(fd)
     if spec["unified"]:
         # The kernel refuses to mount a file system on its own root. The machine keeps its mount, as ours is a slave.
-        check_libc_result(libc.umount2(b"/sys/fs/cgroup", MNT_DETACH), "umount /sys/fs/cgroup")
+        detach("/sys/fs/cgroup")
     mount_cgroups("/sys/fs/cgroup", spec)
 
 
@@ -384,7 +390,7 @@ def switch_root(root: str) -> None:
     os.mkdir(old)
     check_libc_result(libc.pivot_root(root.encode(), old.encode()), "pivot_root")
     os.chdir("/")
-    check_libc_result(libc.umount2(b"/run/.old", MNT_DETACH), "umount /run/.old")
+    detach("/run/.old")
     os.rmdir("/run/.old")
 
 

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from argosy._base.files.paths import follow_links, is_within
-from argosy.deploy.nodes.mounting import (
+from argosy.deploy.linux.mounting import (
     MS_BIND,
     MS_NODEV,
     MS_NOSUID,

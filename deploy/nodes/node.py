@@ -35,7 +35,7 @@ from argosy._servers.pod_network import third_party_cni
 from argosy.deploy.config import checks, loopback_registries
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images import builtin as builtin_images
-from argosy.deploy.images.store import entries
+from argosy.deploy.images.store import entries, users
 from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd, disks, host_view, image_links, loop_devices, runtime_wrappers
@@ -308,7 +308,6 @@ def build_boot_spec(
     binds.append((layout.fault_controls_path(node.name), NODE_FAULT_CONTROLS_DIR, False))
     parents_first = sorted(node.mounts, key=lambda mount: os.path.normpath(mount.target).count("/"))
     store = entries.user_store().directory
-    binds += [(store, store, False)] if config.is_on_lan else []
     binds += [(mount.source, mount.target, not mount.read_only) for mount in parents_first]
     binds += [(store, path, False) for path in image_links.find_exposed_paths(node)] if config.is_on_lan else []
     files = {**build_boot_files(config, topology, node), **private}
@@ -339,6 +338,8 @@ def build_boot_spec(
         "disks": host_disks,
         **asdict(view),
         "binds": binds,
+        "image_store": store,
+        "image_entries": sorted(users.find_linked(disks.containerd_dir(layout, node.name))),
         "propagation": {mount.target: mount.propagation for mount in node.mounts if mount.propagation != "None"},
         "covers": covers,
         "files": files | optional,

@@ -16,10 +16,10 @@ from typing import Final
 from argosy._base import well_known
 from argosy._base.files import mounts
 from argosy._base.processes import read_start_ticks
-from argosy.deploy.linux import cgroups, children
+from argosy.deploy.linux import cgroups, children, mounting
 from argosy.deploy.linux.locks import lock_directory
 from argosy.deploy.linux.netns import NETNS_DIR
-from argosy.deploy.nodes import boot, mounting
+from argosy.deploy.nodes import boot
 from argosy.deploy.rootless import scope, user_namespace
 from argosy.deploy.rootless.errors import RootlessError
 from argosy.deploy.spec import cluster, ownership

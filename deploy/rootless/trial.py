@@ -9,8 +9,7 @@ import tempfile
 from typing import Final
 
 from argosy._base.well_known import STATE_ROOT
-from argosy.deploy.linux import netns
-from argosy.deploy.nodes import mounting
+from argosy.deploy.linux import mounting, netns
 from argosy.deploy.rootless import namespaces, user_namespace
 from argosy.deploy.rootless.errors import RootlessError
 from argosy.deploy.spec.layout import Layout

@@ -1,8 +1,8 @@
 """The directory of image layers and blobs that all of a user's clusters and templates share.
 
 An entry is a directory named `KIND-DIGEST`, with the layer or file as `fs`, and a summary without which it is
-incomplete. Nodes mount the store read-only at its own path, and have symbolic links to `fs`. A container therefore
-sees the very files that containerd unpacked, with their own link counts.
+incomplete. Nodes have symbolic links to `fs`, and mount those entries read-only at their own paths. A container
+therefore sees the very files that containerd unpacked, with their own link counts.
 
 An entry stays for as long as anything links to it (`argosy.deploy.images.store.users`). Whoever adds an entry or
 makes a link holds the store's lock shared, and entries are removed only under the exclusive lock.

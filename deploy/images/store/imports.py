@@ -8,7 +8,7 @@ import contextlib
 import itertools
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -20,7 +20,7 @@ from argosy.deploy.images.archive_blobs import Blob
 from argosy.deploy.images.archive_contents import Layer
 from argosy.deploy.images.containerd_api import Connection
 from argosy.deploy.images.ctr import Ctr
-from argosy.deploy.images.store import containerd_files, entries, snapshots, trees, users
+from argosy.deploy.images.store import containerd_files, entries, node_view, snapshots, trees, users
 from argosy.deploy.images.store.entries import ImageStore
 from argosy.deploy.linux import locks
 from argosy.deploy.linux.polling import wait_until
@@ -38,34 +38,26 @@ _LAYER_DIR: Final = re.compile(
 def open_shared_import(ctr: Ctr, connection: Connection, archive: str) -> Iterator[SharedImport | None]:
     """Yield the store's part in an import under the connection's lease, or None if the node cannot use the store."""
     store, root = entries.user_store(), f"{ctr.var_dir}/{containerd_files.ROOT_IN_VAR}"
-    if not _can_share_with_node(store, root, ctr):
+    node_process = ctr.socket.partition("/root/run/containerd/")[0]
+    if not _can_share_with_node(store, root, node_process):
         yield None
         return
     with open(archive, "rb") as lock:
-        yield SharedImport(store, root, snapshots.Snapshotter(connection), lock)
+        yield SharedImport(store, root, node_process, snapshots.Snapshotter(connection), lock)
 
 
-def _can_share_with_node(store: ImageStore, root: str, ctr: Ctr) -> bool:
+def _can_share_with_node(store: ImageStore, root: str, node_process: str) -> bool:
     """Return whether the node can follow links to the store, and its layers can move there from `root`.
 
     `root` is the host's path of the node's containerd directory.
     """
     if os.geteuid() != 0:
         return False
-    node_root = ctr.socket.partition("/run/containerd/")[0]
-    store_in_node, root_in_node = node_root + store.directory, f"{node_root}/var/{containerd_files.ROOT_IN_VAR}"
-    # An extra mount may cover either, and a joined machine or a node that an earlier release booted lacks the store.
-    if not _is_same_directory(store.directory, store_in_node) or not _is_same_directory(root, root_in_node):
-        return False
-    # A node that could write to the store could change the images of every other node.
-    if not os.statvfs(store_in_node).f_flag & os.ST_RDONLY:
-        return False
+    root_in_node = f"{node_process}/root/var/{containerd_files.ROOT_IN_VAR}"
+    # An extra mount may cover that directory or the store, and a joined machine lacks the store.
+    is_own = os.path.isdir(root_in_node) and os.path.samefile(root, root_in_node)
     # Layers move by renaming, which cannot cross a mount.
-    return trees.is_same_mount(store.directory, root)
-
-
-def _is_same_directory(on_host: str, in_node: str) -> bool:
-    return os.path.isdir(in_node) and os.path.samefile(on_host, in_node)
+    return is_own and node_view.can_show(node_process, store.directory) and trees.is_same_mount(store.directory, root)
 
 
 class SharedImport:
@@ -74,8 +66,10 @@ class SharedImport:
     They raise OSError, ValueError, StoreError or RpcError.
     """
 
-    def __init__(self, store: ImageStore, root: str, snapshotter: snapshots.Snapshotter, lock: IO[bytes]) -> None:
-        self._store, self._root, self._snapshotter = store, root, snapshotter
+    def __init__(
+        self, store: ImageStore, root: str, node_process: str, snapshotter: snapshots.Snapshotter, lock: IO[bytes]
+    ) -> None:
+        self._store, self._root, self._node_process, self._snapshotter = store, root, node_process, snapshotter
         self._archive_lock = lock
         """Nodes lock the archive's file one after another, so that only the first one unpacks it."""
         self._missing: dict[str, list[Layer]] = {}
@@ -96,16 +90,26 @@ class SharedImport:
         if all(self._can_link(same, quickly=True) for same in self._missing.values()):
             self._archive_lock.close()  # This node will add no layer to the store, so the others need not wait.
         with self._store.hold():
-            for chain_id, same in list(self._missing.items()):
+            linkable: dict[str, str] = {}
+            for chain_id, same in self._missing.items():
                 # A layer can only be linked on top of a parent that the node has.
-                if same[0].parent not in self._missing and self._can_link(same):
-                    self._link_layer(chain_id, same[0].parent)
-                    del self._missing[chain_id]
+                parent = same[0].parent
+                if (parent in linkable or parent not in self._missing) and self._can_link(same):
+                    linkable[chain_id] = parent
+            self._show(map(containerd_files.layer_entry, linkable))
+            for chain_id, parent in linkable.items():
+                self._link_layer(chain_id, parent)
+                del self._missing[chain_id]
 
     def link_blobs(self, blobs: Sequence[Blob]) -> set[Blob]:
         """Link blobs into containerd's directory, and return those that the node has from the store."""
         with self._store.hold(), ThreadPoolExecutor(MAX_PARALLEL_BLOBS) as pool:
+            self._show(containerd_files.blob_entry(blob.digest) for blob in blobs)
             return set(itertools.compress(blobs, pool.map(self._link_blob, blobs)))
+
+    def _show(self, names: Iterable[str]) -> None:
+        """Let the node see the entries that it is about to link to, beside those that it links to already."""
+        node_view.show_only(self._node_process, self._store.directory, {*users.find_linked(self._root), *names})
 
     def _link_blob(self, blob: Blob) -> bool:
         name = containerd_files.blob_entry(blob.digest)
@@ -153,6 +157,7 @@ class SharedImport:
         if not self._missing:
             return
         with self._store.hold():
+            self._show(map(containerd_files.layer_entry, self._missing))
             for chain_id, same in self._missing.items():
                 if self._snapshotter.has_layer(chain_id):
                     path = _below_root(self._snapshotter.find_directory(chain_id))

@@ -51,6 +51,11 @@ def iter_links(root: str) -> Iterator[tuple[str, str]]:
                 yield path, name
 
 
+def find_linked(root: str) -> set[str]:
+    """Return the names of the entries that containerd's directory `root` links to."""
+    return {name for _, name in iter_links(root)}
+
+
 def _list_template_links() -> Iterator[tuple[str, str]]:
     # A template may be renamed from or to its temporary directory meanwhile, so that is read before and after.
     for pattern in (".*/*/images/*", "*/images/*", ".*/*/images/*"):

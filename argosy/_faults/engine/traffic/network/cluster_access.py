@@ -15,12 +15,11 @@ from argosy._base.tasks import background
 from argosy._base.well_known import STATE_ROOT
 from argosy._faults.engine.traffic.network.cluster_ips import ClusterIps
 from argosy._sdk.controllers.informer import InformerFactory
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import mounting, netns
 from argosy.deploy.linux.netns import NETNS_DIR
 from argosy.deploy.network import relay
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.network.relay_targets import RelayTarget
-from argosy.deploy.nodes import mounting
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import LOOPBACK

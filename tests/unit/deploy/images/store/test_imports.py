@@ -75,12 +75,33 @@ def test_nodes_share_layers_and_blobs_until_the_image_is_removed(layout: Layout,
 
 def test_no_node_can_change_a_shared_layer_or_blob(layout: Layout, archive: Path, image_store: Path) -> None:
     changes.load_from_source(layout, str(archive), (), print)
-    script = 'mount -o remount,rw,bind "$0"; for file in $1; do echo changed >"$file"; done'
+    script = 'for entry in "$0"/*; do mount -o remount,rw,bind "$entry"; done; for file in $1; do echo changed >"$file"; done'
     for pid in image_loading.running_pids(layout).values():
         for pattern in ("snapshots/*/fs/payload", f"blobs/*/{oci.digest(BASE).removeprefix('sha256:')}"):
             with pytest.raises(CommandError, match="Read-only file system"):
                 run_in_node(pid, "sh", "-c", script, str(image_store), f"/var/lib/containerd/*/{pattern}")
     assert "damaged" not in {entry.state for entry in entries.user_store().inspect()}
+
+
+def test_a_node_sees_only_the_images_that_it_has(layout: Layout, archive: Path, image_store: Path) -> None:
+    def finds_payload(pid: int) -> bool:
+        return bool(run_in_node(pid, "find", str(image_store), "-name", "payload"))
+
+    changes.load_from_source(layout, str(archive), ["node-1"], print)
+    pids = image_loading.running_pids(layout)
+    assert {name: finds_payload(pid) for name, pid in pids.items()} == {"node-1": True, "node-2": False}
+    assert [finds_payload(boot(layout, number)) for number in (1, 2)] == [True, False]
+
+
+def test_an_image_is_shared_again_after_the_store_has_lost_it(layout: Layout, archive: Path) -> None:
+    changes.load_from_source(layout, str(archive), (), print)
+    changes.remove_images(layout, [APP])
+    assert entries.user_store().trim(keeps_unused=False)
+    changes.load_from_source(layout, str(archive), (), print)
+    first, second = find(layout, "payload")
+    assert first.samefile(second)
+    for pid in image_loading.running_pids(layout).values():
+        assert run_in_node(pid, "sh", "-c", "cat /var/lib/containerd/*/snapshots/*/fs/payload") == CONTENT.decode()
 
 
 def test_damage_is_not_passed_on_and_is_repaired(layout: Layout, archive: Path, image_store: Path) -> None:

@@ -38,6 +38,28 @@ def clone_mount_tree(source: str) -> int:
     return check_libc_result(libc.syscall(SYS_OPEN_TREE, AT_FDCWD, source.encode(), flags), f"open_tree {source}")
 
 
+def attach_tree(tree: int, target: str) -> None:
+    """Mount the result of `clone_mount_tree` at `target`, and close that descriptor."""
+    try:
+        moved = libc.syscall(SYS_MOVE_MOUNT, tree, b"", AT_FDCWD, target.encode(), MOVE_MOUNT_F_EMPTY_PATH)
+        check_libc_result(moved, f"move_mount to {target}")
+    finally:
+        os.close(tree)
+
+
+def detach(target: str) -> None:
+    """Unmount the uppermost mount at `target` and those below it, even if they are in use."""
+    check_libc_result(libc.umount2(target.encode(), MNT_DETACH), f"umount {target}")
+
+
+def hide_other_directories(mount_point: str, names: list[str]) -> None:
+    """Cover a mount with a tmpfs that has only these of its directories. It changes the working directory."""
+    os.chdir(mount_point)  # Relative paths still lead into the covered mount.
+    mount("tmpfs", mount_point, "tmpfs", MS_NOSUID | MS_NODEV, "mode=700")
+    for name in filter(os.path.isdir, names):
+        bind_mount(name, f"{mount_point}/{name}")
+
+
 def bind_mount(source: str, target: str, *, read_only: bool = False, tree: int | None = None) -> None:
     """Bind-mount the directory or file `source` at `target`, creating the mount point.
 
@@ -74,9 +96,7 @@ def _attach(source: str, target: str, tree: int | None, *, read_only: bool) -> N
             mount(source, target, flags=MS_BIND | MS_REC)
             has_submounts = True
     else:
-        moved = libc.syscall(SYS_MOVE_MOUNT, tree, b"", AT_FDCWD, target.encode(), MOVE_MOUNT_F_EMPTY_PATH)
-        check_libc_result(moved, f"move_mount {source} to {target}")
-        os.close(tree)
+        attach_tree(tree, target)
     if read_only:
         below = os.path.realpath(target) + "/"
         submounts = [point for point in list_mount_points() if point.startswith(below)] if has_submounts else []
