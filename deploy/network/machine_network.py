@@ -21,7 +21,12 @@ from argosy._base.ip_families import IPV4, IPV6, first_in_family, ip_family
 from argosy._base.well_known import POD_BRIDGE
 from argosy._servers.pod_network import ipvs, tunnel
 from argosy._servers.pod_network.firewall import accept_rules
-from argosy._servers.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables
+from argosy._servers.pod_network.fixed_tables import (
+    MASQUERADE_TABLE,
+    METADATA_TABLE,
+    masquerade_tables,
+    metadata_table,
+)
 from argosy._servers.pod_network.kernel import KernelError, NetworkSnapshot
 from argosy.deploy.linux import children, netns
 from argosy.deploy.network import pod_bridge
@@ -64,6 +69,7 @@ class MachineNetwork:
         *,
         own_cni: bool = True,
         uses_ipvs: bool = False,
+        is_in_cloud: bool = False,
     ) -> None:
         """Store the host's addresses and the cluster's CIDRs, one per IP family. `addresses` may be empty if the
         object is only used for cleanup.
@@ -74,6 +80,7 @@ class MachineNetwork:
         self._pods = pods
         self._services = services
         self._own_cni = own_cni
+        self._is_in_cloud = is_in_cloud
         self._sysctls = NODE_SYSCTLS | (ipvs.STRICT_ARP_SYSCTLS if uses_ipvs else {})
 
     def ensure_members(self, members: Sequence[NetworkMember]) -> None:
@@ -91,6 +98,8 @@ class MachineNetwork:
                         self.remove_member(member.name)
                 self.mark_nodes([member.name])
                 self._apply_sysctls()
+                if self._is_in_cloud:
+                    netns.run_command(["nft", "-f", "-"], stdin=metadata_table().replace_script)
                 if self._own_cni:
                     pod_bridge.ensure_pod_bridge("", self._pods)
                     self._enable_outbound_access()
@@ -121,9 +130,9 @@ class MachineNetwork:
             environment = [f"{key}={value}" for key, value in children.inherit_environment(("PYTHONPATH",)).items()]
             netns.run_command(["env", *environment, sys.executable, "-m", "argosy.node_agent.cleanup"])
             pod_bridge.remove_bridge_rules()
+            _delete_table(METADATA_TABLE)
             for ip, family in (("ip", "-4"), ("ip6", "-6"))[: 1 + has_ipv6()]:
-                table = f"table {ip} {MASQUERADE_TABLE}"
-                netns.run_command(["nft", "-f", "-"], stdin=f"add {table}\ndelete {table}\n")
+                _delete_table(f"{ip} {MASQUERADE_TABLE}")
                 netns.run_command(
                     ["ip", family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)]
                 )
@@ -222,6 +231,11 @@ def _read(name: str) -> str | None:
             return file.read().strip()
     except FileNotFoundError:
         return None
+
+
+def _delete_table(name: str) -> None:
+    """Delete an nftables table if it exists."""
+    netns.run_command(["nft", "-f", "-"], stdin=f"add table {name}\ndelete table {name}\n")
 
 
 def _write(name: str, value: str) -> None:

@@ -73,6 +73,7 @@ def build_network(layout: Layout, config: ClusterConfig) -> ClusterNetwork:
         config.service_cidrs,
         own_cni=config.has_builtin_cni,
         uses_ipvs=config.proxy_mode == "ipvs",
+        is_in_cloud=any(node.is_in_cloud for node in config.nodes),
     )
 
 

@@ -210,6 +210,7 @@ def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeCon
         *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.ip_families else ()),
         *(() if config.cni == "auto" else ("--cni", config.cni)),
         *(() if config.is_on_lan else ("--own-machine", "--service-cidr", config.service_cidr)),
+        *(("--block-metadata",) if node.is_in_cloud else ()),
         *(("--components-file", NODE_COMPONENTS_FILE) if config.is_on_lan else ()),
         *(("--foreign-cidrs", foreign) if foreign else ()),
         *("--pod-ports", str(KUBELET_PORT), *NETWORK_PROBLEM_FLAGS),

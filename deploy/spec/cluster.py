@@ -84,6 +84,11 @@ class NodeConfig:
     """Whether it is being removed. It stays in the configuration until cleanup is complete."""
 
     @property
+    def is_in_cloud(self) -> bool:
+        """Whether it is a machine that has joined with `--cloud`."""
+        return "--cloud" in self.flags
+
+    @property
     def should_run(self) -> bool:
         """Whether the node should be running, which it should unless it is marked as crashed or is being removed."""
         return not self.crashed and not self.leaving

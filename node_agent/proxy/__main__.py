@@ -20,7 +20,7 @@ from argosy._servers.pod_network import ipvs, tunnel
 from argosy._servers.pod_network.firewall.accept_rules import NODE_CHAIN_OWNER, AcceptRules
 from argosy._servers.pod_network.firewall.guard import FirewallGuard
 from argosy._servers.pod_network.firewall.watch import RulesetWatch
-from argosy._servers.pod_network.fixed_tables import bridge_table, masquerade_tables
+from argosy._servers.pod_network.fixed_tables import bridge_table, masquerade_tables, metadata_table
 from argosy._servers.pod_network.kernel import KernelError, query_json
 from argosy._servers.pod_network.pod_routes import PodRoutes
 from argosy.node_agent.network import cni
@@ -105,8 +105,9 @@ def is_conntrack_liberal() -> bool:
 
 
 def build_firewall_guard(config: Config) -> FirewallGuard:
-    """Return the guard that restores this node's firewall accept rules and its bridge and masquerade tables.
-    With a third-party CNI plugin, which brings its own tables, only the accept rules are guarded.
+    """Return the guard that restores this node's firewall accept rules and its fixed tables.
+
+    A third-party CNI plugin brings its own bridge and masquerade tables.
     """
     ports = [("tcp", int(port)) for port in config.pod_ports]
     accept = AcceptRules(
@@ -116,9 +117,9 @@ def build_firewall_guard(config: Config) -> FirewallGuard:
         uses_builtin_cni=config.cni != "none",
         uses_ipvs=config.proxy_mode == "ipvs",
     )
+    tables = [metadata_table()] if config.block_metadata else []
     if not accept.uses_builtin_cni:
-        return FirewallGuard(accept)
-    tables = []
+        return FirewallGuard(accept, tables)
     with contextlib.suppress(KernelError):  # There is no bridge if the proxy was started by hand.
         ((bridge,),) = query_json("ip", f"link show {POD_BRIDGE}")
         tables.append(bridge_table(config.cluster_cidr, bridge["address"]))

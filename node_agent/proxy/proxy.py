@@ -76,6 +76,7 @@ class Config:
     components_file: str = option("", help="file that says if a user has replaced kube-proxy or kindnet; empty: none")
     cni_conf_dir: str = option("/etc/cni/net.d", help="where the kubelet writes the CNI configuration")
     own_machine: bool = option(False, help="the node and the control planes are separate machines")
+    block_metadata: bool = option(False, help="restore the table that keeps pods from the cloud's metadata service")
     service_cidr: tuple[str, ...] = option(
         (), help="Service CIDRs, one per IP family, for a machine's masquerade table"
     )

@@ -53,6 +53,18 @@ _MASQUERADE_RULES: Final = """table {ip} {table} {{
 processes still see the pod's address. A packet for a Service address that the proxy's rules did not translate is
 dropped, or it would leave by the machine's default route. With IPVS, the node has those addresses itself.
 """
+
+METADATA_TABLE: Final = "inet argosy-metadata"
+METADATA_ADDRESSES: Final = ("169.254.169.254", "fd00:ec2::254", "fd20:ce::254")
+"""The metadata service's IPv4 address in every cloud, and its IPv6 addresses on AWS and Google Cloud."""
+_METADATA_RULES: Final = """table {table} {{
+  chain forward {{
+    type filter hook forward priority filter - 10;
+    {rejections}
+  }}
+}}"""
+_REJECTION: Final = "{ip} daddr {address} tcp dport != 53 ct direction original reject with tcp reset"
+"""On Google Cloud, that address also serves DNS and sends health checks, whose replies must pass."""
 _CHAIN: Final = re.compile(r"^\s*chain (\S+) \{\n(.*?)^\s*\}$", re.MULTILINE | re.DOTALL)
 
 
@@ -130,6 +142,15 @@ def masquerade_tables(pod_cidrs: Sequence[str], service_cidrs: Sequence[str]) ->
         )
         tables.append(StaticNftTable(f"{ip} {MASQUERADE_TABLE}", rules))
     return tables
+
+
+def metadata_table() -> StaticNftTable:
+    """Return the table that keeps pods from the cloud's metadata service, where the start script has a join token.
+
+    The machine itself, and with it every pod on its network, still reaches the service.
+    """
+    rules = "\n    ".join(_REJECTION.format(ip=_nft_family(each), address=each) for each in METADATA_ADDRESSES)
+    return StaticNftTable(METADATA_TABLE, _METADATA_RULES.format(table=METADATA_TABLE, rejections=rules))
 
 
 def _nft_family(cidr: str) -> str:

@@ -17,7 +17,14 @@ from argosy._servers.pod_network.kernel import KernelError, run_command
 
 IPTABLES_COMMAND_BY_VERSION: Final = {4: "iptables", 6: "ip6tables"}
 _LEGACY_NAMES: Final = {4: "/proc/thread-self/net/ip_tables_names", 6: "/proc/thread-self/net/ip6_tables_names"}
-_SKIPPED_TABLES: Final = ("argosy", "argosy-faults", "argosy-policy", "argosy-tunnel", "kube-proxy")
+_SKIPPED_TABLES: Final = (
+    "argosy",
+    "argosy-faults",
+    "argosy-metadata",
+    "argosy-policy",
+    "argosy-tunnel",
+    "kube-proxy",
+)
 """Argosy's own tables, some of which grow with the cluster."""
 
 

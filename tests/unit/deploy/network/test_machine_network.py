@@ -3,19 +3,27 @@
 import pytest
 
 from argosy._base.well_known import POD_BRIDGE
+from argosy._servers.pod_network import fixed_tables
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import pod_bridge
 from argosy.deploy.network.machine_network import MachineNetwork
+from argosy.deploy.network.network import build_network
+from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import NetworkMember
 
 PORT = 8099
 MACHINE_IP, ROUTER_IP = "172.31.9.1", "172.31.9.2"
 NO_SERVICE, NO_POD, WORLD = "10.96.0.99", "10.244.7.7", "203.0.113.7"
+METADATA = "203.0.113.254"
 
 
-def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layout) -> None:
+@pytest.mark.parametrize("is_in_cloud", [False, True])
+def test_a_machine_keeps_back_cluster_traffic_and_pods_requests_for_its_metadata(
+    layout: Layout, monkeypatch: pytest.MonkeyPatch, is_in_cloud: bool
+) -> None:
+    monkeypatch.setattr(fixed_tables, "METADATA_ADDRESSES", (METADATA, "2001:db8::254"))
     machine, router, pod = (layout.netns_name(name) for name in ("cp-7", "cp-8", "cp-9"))
     at_machine, at_router, at_pod = (layout.netns_path(name) for name in ("cp-7", "cp-8", "cp-9"))
     netns.run_ip_batch([f"netns add {name}" for name in (machine, router, pod)])
@@ -26,7 +34,7 @@ def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layou
         ],
         machine,
     )
-    everywhere = (NO_SERVICE, NO_POD, WORLD)
+    everywhere = (NO_SERVICE, NO_POD, WORLD, METADATA)
     netns.run_ip_batch(
         [
             "link set eth0 up",
@@ -36,16 +44,17 @@ def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layou
         router,
     )
 
-    def reached(topology: str) -> list[str]:
+    def reached(topology: str, port: int = PORT) -> list[str]:
         found = []
         for address in everywhere:
-            with netns.open_listener(at_router, address, PORT):
-                if netns.is_port_open(topology, address, PORT):
+            with netns.open_listener(at_router, address, port):
+                if netns.is_port_open(topology, address, port):
                     found.append(address)
         return found
 
     assert reached(at_machine) == list(everywhere)
-    network = MachineNetwork(layout, [MACHINE_IP])
+    node = NodeConfig("node-1", 1, 1, 1 << 30, flags=("--cloud", "gce") if is_in_cloud else ())
+    network = build_network(layout, ClusterConfig(layout.name, nodes=(node,), address=MACHINE_IP))
     before = netns.run_command(["ip", "-n", machine, "route"])
     netns.run_in_namespace(
         at_machine, lambda: network.ensure_members([NetworkMember("node-1", MACHINE_IP, is_node=True)])
@@ -60,11 +69,13 @@ def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layou
     netns.run_ip_batch(
         ["addr add 10.244.0.2/24 dev eth0", "link set eth0 up", "route add default via 10.244.0.1"], pod
     )
-    assert reached(at_machine) == [WORLD]
-    assert reached(at_pod) == [WORLD]
+    assert reached(at_machine) == [WORLD, METADATA]
+    assert reached(at_pod) == ([WORLD] if is_in_cloud else [WORLD, METADATA])
+    assert reached(at_pod, port=53) == [WORLD, METADATA]
     netns.run_in_namespace(at_machine, network.remove)
     assert netns.run_command(["ip", "-n", machine, "route"]) == before
     assert reached(at_machine) == list(everywhere)
+    assert "metadata" not in netns.run_command(["ip", "netns", "exec", machine, "nft", "list", "tables"])
 
 
 def test_a_pod_bridge_that_an_earlier_node_left_is_replaced(layout: Layout) -> None:

@@ -75,7 +75,7 @@ def test_nodes_share_layers_and_blobs_until_the_image_is_removed(layout: Layout,
 
 def test_no_node_can_change_a_shared_layer_or_blob(layout: Layout, archive: Path, image_store: Path) -> None:
     changes.load_from_source(layout, str(archive), (), print)
-    script = 'for entry in "$0"/*; do mount -o remount,rw,bind "$entry"; done; for file in $1; do echo changed >"$file"; done'
+    script = 'printf "%s\\0" "$0"/* | xargs -0n1 mount -o remount,rw,bind; for file in $1; do echo x >"$file"; done'
     for pid in image_loading.running_pids(layout).values():
         for pattern in ("snapshots/*/fs/payload", f"blobs/*/{oci.digest(BASE).removeprefix('sha256:')}"):
             with pytest.raises(CommandError, match="Read-only file system"):

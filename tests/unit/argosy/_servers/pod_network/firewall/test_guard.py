@@ -12,14 +12,18 @@ from argosy._servers.pod_network.firewall import accept_rules, guard, watch
 from argosy._servers.pod_network.firewall.accept_rules import NODE_CHAIN_OWNER, AcceptRules
 from argosy._servers.pod_network.firewall.guard import FirewallGuard
 from argosy._servers.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange, RulesetWatch
-from argosy._servers.pod_network.fixed_tables import StaticNftTable, bridge_table, masquerade_tables
+from argosy._servers.pod_network.fixed_tables import StaticNftTable, bridge_table, masquerade_tables, metadata_table
 from tests.support import firewalls
 from tests.support.waiting import wait_until
 from tests.unit import private_network
 from tests.unit.private_network import ADDRESS, ADDRESS_IPV6, shell
 
 PODS = ("10.244.0.0/16", "fd00:10:244::/56")
-TABLES = [bridge_table(PODS, "02:00:00:00:00:01"), *masquerade_tables(PODS, ("10.96.0.0/16", "fd00:10:96::/112"))]
+TABLES = [
+    bridge_table(PODS, "02:00:00:00:00:01"),
+    *masquerade_tables(PODS, ("10.96.0.0/16", "fd00:10:96::/112")),
+    metadata_table(),
+]
 JUMP = "-j ARGOSY-NODE-FORWARD"
 
 
