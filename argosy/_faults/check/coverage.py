@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from argosy._faults.check.planning import Planned, selects
 from argosy._faults.check.records import Record
 from argosy._faults.engine.application.topology import Topology
-from argosy._faults.engine.evidence import Category, Evidence, Outage
+from argosy._faults.engine.evidence import Category, Evidence, Exit, Outage, PodTimeline
 from argosy._faults.engine.judges.workers import list_thinned
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
@@ -46,16 +46,23 @@ def list_crashes(topology: Topology, records: Sequence[Record]) -> list[str]:
         hit = {
             each.workload for each in run.pods if each.name in run.hit and not each.workload.startswith("deployment/")
         }
-        for pod in (each for each in run.pods if each.workload in independent - hit):
-            for end in (each for each in pod.exits if each.code and each.at_s >= run.fault_s):
-                # Only a restart tells a crash from a deletion, because exits are dated in whole seconds.
-                is_restarted = any(name == end.container and at_s >= end.at_s for at_s, name in pod.starts)
-                if is_restarted and pod.was_ready(end.at_s - 1.0) and not (end.failed_probe and run.is_overloaded):
-                    found[pod.workload] = (
-                        f"{pod.workload} crashes although nothing disturbs it: container {end.container} of pod "
-                        f"{pod.name} exited with code {end.code} during {run.kind}; fix that first"
-                    )
+        found |= {
+            pod.workload: f"{pod.workload} crashes although nothing disturbs it: container {end.container} of pod "
+            f"{pod.name} exited with code {end.code} during {run.kind}; fix that first"
+            for pod in run.pods
+            for end in pod.exits
+            if pod.workload in independent - hit and _is_crash(run, pod, end)
+        }
     return list(found.values())
+
+
+def _is_crash(run: Evidence, pod: PodTimeline, end: Exit) -> bool:
+    """Return whether a container of a ready pod failed during a run, and not just because the machine was busy."""
+    if not end.code or end.at_s < run.fault_s or (end.failed_probe and run.is_overloaded):
+        return False
+    # Only a restart tells a crash from a deletion, because exits are dated in whole seconds.
+    is_restarted = any(name == end.container and at_s >= end.at_s for at_s, name in pod.starts)
+    return is_restarted and pod.was_ready(end.at_s - 1.0)
 
 
 def list_untested(topology: Topology, records: Sequence[Record], workloads: Mapping[str, JsonObject]) -> list[str]:
