@@ -18,7 +18,7 @@ from argosy.testing.simulated.simulation import Simulation
 WATCH_S = 40.0
 """The virtual time after which a watch is cut off."""
 REQUEST_GAP_S = 0.01
-"""The virtual time before each request, in which the controllers' watches catch up as they do while kubectl starts."""
+"""The virtual time before each request, in which the controllers catch up as they do while kubectl starts."""
 _openapi_responses: dict[bytes, bytes] = {}
 """The schemas of built-in kinds by request line. They take long to build, and their URLs contain their hash."""
 
