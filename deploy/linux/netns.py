@@ -45,6 +45,11 @@ def run_command(arguments: list[str], *, stdin: str = "", timeout_s: float = 30.
     return done.stdout
 
 
+def delete_nft_table(name: str) -> None:
+    """Delete an nftables table, such as `ip argosy`, if it exists. Raises CommandError."""
+    run_command(["nft", "-f", "-"], stdin=f"add table {name}\ndelete table {name}\n")
+
+
 def run_ip_batch(commands: Iterable[str], namespace: str = "", *, force: bool = False) -> None:
     """Run `ip -batch` with these commands in the named namespace. With `force`, ignore errors."""
     lines = "\n".join(commands)

@@ -130,9 +130,9 @@ class MachineNetwork:
             environment = [f"{key}={value}" for key, value in children.inherit_environment(("PYTHONPATH",)).items()]
             netns.run_command(["env", *environment, sys.executable, "-m", "argosy.node_agent.cleanup"])
             pod_bridge.remove_bridge_rules()
-            _delete_table(METADATA_TABLE)
+            netns.delete_nft_table(METADATA_TABLE)
             for ip, family in (("ip", "-4"), ("ip6", "-6"))[: 1 + has_ipv6()]:
-                _delete_table(f"{ip} {MASQUERADE_TABLE}")
+                netns.delete_nft_table(f"{ip} {MASQUERADE_TABLE}")
                 netns.run_command(
                     ["ip", family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)]
                 )
@@ -231,11 +231,6 @@ def _read(name: str) -> str | None:
             return file.read().strip()
     except FileNotFoundError:
         return None
-
-
-def _delete_table(name: str) -> None:
-    """Delete an nftables table if it exists."""
-    netns.run_command(["nft", "-f", "-"], stdin=f"add table {name}\ndelete table {name}\n")
 
 
 def _write(name: str, value: str) -> None:

@@ -96,4 +96,4 @@ def remove_bridge_rules() -> None:
     Errors are ignored, because the kernel may not support such tables at all.
     """
     with contextlib.suppress(netns.CommandError):
-        netns.run_command(["nft", "-f", "-"], stdin=f"add table {BRIDGE_TABLE}\ndelete table {BRIDGE_TABLE}\n")
+        netns.delete_nft_table(BRIDGE_TABLE)
