@@ -1,8 +1,25 @@
 """The errors that cluster operations raise. pytest reports them at the test's own line."""
 
+from typing import Final
+
 import pytest
 
 from argosy._kube.objects.errors import ApiError
+
+_PROGRAMMING_ERRORS: Final = (
+    AttributeError,
+    ImportError,
+    NameError,
+    NotImplementedError,
+    RecursionError,
+    SyntaxError,
+    TypeError,
+    ZeroDivisionError,
+    pytest.FixtureLookupError,
+)
+"""KeyError, IndexError and ValueError are not among them: a test gets those from a status or a response that lacks
+what it expects.
+"""
 
 
 class CommandFailed(AssertionError):
@@ -22,6 +39,13 @@ class SimulationFailed(Exception):
 
     It is not an AssertionError, so that `eventually` does not take it for a failed attempt.
     """
+
+
+def is_programming_error(error: BaseException) -> bool:
+    """Return whether an exception shows a mistake in the test's own code, which nothing in a cluster explains."""
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_programming_error, error.exceptions))
+    return isinstance(error, _PROGRAMMING_ERRORS)
 
 
 def should_hide_traceback(failure: pytest.ExceptionInfo[BaseException] | None) -> bool:

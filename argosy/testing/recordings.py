@@ -13,6 +13,7 @@ import pytest
 from argosy._base.host import RealClock
 from argosy._kube.objects.types import JsonObject
 from argosy.testing import results, steps
+from argosy.testing.failures import is_programming_error
 
 if TYPE_CHECKING:
     from argosy.testing.clusters import Cluster
@@ -74,12 +75,14 @@ class TestRecording:
         if not report.failed:
             yield {**test, "t": call.stop, "state": "passed"}
             return
-        failure = {
+        failure: JsonObject = {
             "message": report.longreprtext[:MAX_FAILURE_CHARS],
             "details": report.longreprtext[-MAX_FAILURE_CHARS:],
         }
         if call.excinfo is not None:
             failure["message"] = call.excinfo.exconly().removeprefix("AssertionError: ")[:MAX_FAILURE_CHARS]
+            if is_programming_error(call.excinfo.value):
+                failure["programming_error"] = True
             if own := [entry for entry in call.excinfo.traceback if entry.path == self._item.path]:
                 failure["place"] = f"{self._item.nodeid.partition('::')[0]}:{own[-1].lineno + 1}"
         yield {**test, "t": call.stop, "state": "failed", **failure}

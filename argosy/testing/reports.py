@@ -13,6 +13,7 @@ from argosy._base.host import RealClock
 from argosy._kube.objects.errors import ApiError
 from argosy.testing import options, results, tracked
 from argosy.testing.confinement import ConfinementPlugin
+from argosy.testing.failures import is_programming_error
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
 from argosy.testing.ownership import ChecksPlugin, clusters_of, yield_to_earlier_plugins
 from argosy.testing.recordings import TestRecording
@@ -125,15 +126,11 @@ class FailureReporter:
         if not found:
             return report
         recorded = self._save_recording(item, report, call, found) if is_recorded else []
-        sections = (
-            [
-                text
-                for cluster in found
-                for text in _describe_cluster_state(cluster, report.longreprtext, self._begun_s)
-            ]
-            if report.failed
-            else []
-        )
+        sections = []
+        for cluster in found if report.failed else ():
+            sections += [spawned.summary() for spawned in cluster.spawned]
+            if call.excinfo is None or not is_programming_error(call.excinfo.value):
+                sections += _diagnose(cluster, report.longreprtext, self._begun_s)
         if is_kept:
             for cluster in found:
                 cluster._load_secret_values()
@@ -212,16 +209,15 @@ def _is_wanted(choice: str, report: pytest.TestReport) -> bool:
     return choice != "never" if report.failed else choice == "always" and report.when == "call"
 
 
-def _describe_cluster_state(cluster: Cluster, message: str, begun_s: float) -> list[str]:
-    """Return the state of spawned programs and the cluster's diagnoses, omitting what `message` already covers."""
+def _diagnose(cluster: Cluster, message: str, begun_s: float) -> list[str]:
+    """Return the cluster's diagnoses, omitting what `message` already covers."""
     from argosy.deploy.lifecycle.crash_safety import leftovers
     from argosy.testing import explanations
 
-    sections = [spawned.summary() for spawned in cluster.spawned]
     try:
-        sections += cluster.ask(lambda client: explanations.diagnose_cluster(client, cluster.name, message, begun_s))
+        sections = cluster.ask(lambda client: explanations.diagnose_cluster(client, cluster.name, message, begun_s))
     except ApiError:  # The cluster is gone or never started.
-        return sections
+        return []
     context = f"--context {well_known.context_name(cluster.name)}"
     if leftovers.is_temporary(cluster.name) and any(context in text for text in (message, *sections)):
         sections.append(

@@ -27,6 +27,7 @@ mistyped fields are errors. These are the types:
   fields of a `ProbeSample`. `probe` is an ID, `request` the method and target, and `services` their `namespace/name`.
 - `step` is a test's step, with `id`, `state` (`begun`, `passed` or `failed`), `name` and `parent`. A failed one has
   `message`, `place` (`file:line`), `details`, and optionally a `cause` with `text`, `key` and `t`.
+  `programming_error` is true if the test raised an exception such as TypeError, for which no cause is suggested.
 - `gap` says that `what` (`objects`, `authors`, `logs` or `processes`) is missing from `since` to `t`, with a `text`.
   A gap in `objects` is followed by an `object` line for each new or changed object, and a `delete` change for each
   removed one.

@@ -126,6 +126,7 @@ class _Step(_Line, kw_only=True):
     message: str = ""
     place: str = ""
     details: str = ""
+    programming_error: bool = False
 
 
 class _Gap(_Line, kw_only=True):

@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: ee6389769d8ec911792e112ea9678a050b5ca6ceaa0d154d29243869a7c368ce */
+/* Made by `make page`; do not edit. Sources: b224aad1abc8c5a9c83a4f3b8b74271edb6b255664b8faa42ae084ca86bfeeb4 */
 /* Includes Preact.
 
 The MIT License (MIT)
@@ -183,11 +183,12 @@ kind",children:"Process"})," ",h.name,r("p",{class:"said",children:["Not running
 lem"),"."," ",r("button",{class:"link accent",onClick:()=>s({namespace:"",search:""}),children:"Clear the filters"})]}),a.more>0&&r("p",{class:"empty",children:[
 "And ",a.more," more. The Objects tab lists them first."]})]})}function yt(){let{story:e}=v(),{failure:t,findings:n}=e,o=t&&n.length>0&&!n[0].leftover,s=o?n.slice(1):n;return r(y,{children:[r("div",{class:"scroll cause",tabIndex:0,
 role:"group","aria-label":"Findings",children:[t&&r(P,{title:o&&n[0].symptom?"No cause found; observed":"Likely cause",children:o?r(bn,{finding:n[0],isFirst:!0}):
-r("p",{class:"empty",children:"No likely cause was found. The Changes and Logs tabs show what led up to the failure."})}),t&&r(go,{failure:t}),s.length>0&&r(P,{
-title:t?"Other findings":"Findings",children:s.map(i=>r(bn,{finding:i}))}),r(gn,{})]}),e.spans.steps.length?r(bo,{}):r(vo,{})]})}function bn({finding:e,isFirst:t}){
-let{story:n}=v(),o=n.objects[e.object];return r("article",{class:t?"finding first":"finding",children:[r("h3",{children:e.title}),o&&r(L,{object:o,tab:e.tab}),r(
-ce,{text:e.text}),e.evidence.length>0&&r("ul",{class:"evidence",children:e.evidence.slice(t?0:-1).map(s=>r("li",{children:[r(G,{t:s.t,object:n.objects[s.object]}),
-r("span",{children:s.text})]}))})]})}function go({failure:e}){let[t,...n]=e.message.split(`
+r("p",{class:"empty",children:t.programming_error?"This exception points to a mistake in the test's own code, so no cause is suggested.":"No likely cause was fo\
+und. The Changes and Logs tabs show what led up to the failure."})}),t&&r(go,{failure:t}),s.length>0&&r(P,{title:t?"Other findings":"Findings",children:s.map(i=>r(
+bn,{finding:i}))}),r(gn,{})]}),e.spans.steps.length?r(bo,{}):r(vo,{})]})}function bn({finding:e,isFirst:t}){let{story:n}=v(),o=n.objects[e.object];return r("art\
+icle",{class:t?"finding first":"finding",children:[r("h3",{children:e.title}),o&&r(L,{object:o,tab:e.tab}),r(ce,{text:e.text}),e.evidence.length>0&&r("ul",{class:"\
+evidence",children:e.evidence.slice(t?0:-1).map(s=>r("li",{children:[r(G,{t:s.t,object:n.objects[s.object]}),r("span",{children:s.text})]}))})]})}function go({failure:e}){
+let[t,...n]=e.message.split(`
 
 `),o=e.details||n.join(`
 

@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: ee6389769d8ec911792e112ea9678a050b5ca6ceaa0d154d29243869a7c368ce */
+/* Made by `make page`; do not edit. Sources: b224aad1abc8c5a9c83a4f3b8b74271edb6b255664b8faa42ae084ca86bfeeb4 */
 /* Includes uPlot.
 
 The MIT License (MIT)

@@ -104,6 +104,8 @@ class SpanTracker:
         failure_fields["message"] = _OWN_CLASS.sub("", failure_fields["message"])
         if isinstance(cause := lines[0].get("cause"), dict):
             failure_fields["cause"] = cause
+        if lines[0].get("programming_error"):
+            failure_fields["programming_error"] = True
         return {"t": path[-1]["until"], "since": test["t"], **failure_fields}
 
     def _last_within(self, parent: Span) -> Span | None:

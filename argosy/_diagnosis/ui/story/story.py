@@ -288,6 +288,8 @@ class TimelineBuilder:
         if failure is None:
             since = self._t - LIVE_WINDOW_S if self._metadata["live"] else 0.0
             found = causes.find_anomalies(self._history_window(since, self._t))
+        elif "programming_error" in failure:
+            found = []
         else:
             before = {wait.track for wait in self._waits_at(failure["since"])}
             steps = [

@@ -26,7 +26,9 @@ export function Cause() {
               <Finding finding={findings[0]} isFirst />
             ) : (
               <p class="empty">
-                No likely cause was found. The Changes and Logs tabs show what led up to the failure.
+                {failure.programming_error
+                  ? "This exception points to a mistake in the test's own code, so no cause is suggested."
+                  : "No likely cause was found. The Changes and Logs tabs show what led up to the failure."}
               </p>
             )}
           </Section>
