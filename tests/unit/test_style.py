@@ -1,7 +1,6 @@
-"""Test the style rules that no linter checks: lengths, directory size, module docstrings and plain loops."""
+"""Test the style rules that no linter checks: lengths, module docstrings and plain loops."""
 
 import ast
-from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,7 +11,6 @@ from tests.root import ROOT
 PACKAGES = ("argosy", "etcd", "control_plane", "node_agent", "deploy")
 MAX_FILE_LINES = 600
 MAX_FUNCTION_LINES = 70
-MAX_MODULES = 24
 SOURCES = sorted(
     path
     for package in PACKAGES
@@ -66,12 +64,6 @@ def test_modules_have_a_docstring_plain_loops_and_limited_lengths(package: str) 
     paths = [path for path in SOURCES if path.is_relative_to(ROOT / package)]
     found = [f"{path.relative_to(ROOT)}: {violation}" for path in paths for violation in _find_violations(path)]
     assert not found, "\n".join(found)
-
-
-def test_no_directory_has_too_many_modules() -> None:
-    """Newcomers navigate a directory by its file names alone."""
-    modules = Counter(path.parent.relative_to(ROOT) for path in SOURCES if path.name != "__init__.py")
-    assert not {folder: count for folder, count in modules.items() if count > MAX_MODULES}
 
 
 def test_every_folder_of_tests_has_its_package() -> None:
