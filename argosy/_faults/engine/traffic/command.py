@@ -9,7 +9,7 @@ from argosy._base.errors import describe_error
 from argosy._base.host import real_host
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.traffic.samples import Outcome, Via
-from argosy._faults.engine.changes.commands import format_step, parse_step, split_command
+from argosy._faults.engine.changes.commands import UserCommand, format_step, parse_command
 from argosy._faults.engine.evidence import CommandRun, Request
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Traffic
 from argosy._faults.engine.traffic.ledger import Ledger
@@ -19,29 +19,28 @@ from argosy.deploy.faults.fault import FaultError
 FLAG: Final = "--traffic"
 
 
-def parse(text: str) -> Traffic:
+def parse(source: str | UserCommand) -> Traffic:
     """Return the traffic for a command line. Raises FaultError."""
-    return Command(tuple(split_command(text, FLAG)), parse_step(text, FLAG).text)
+    return Command(parse_command(source, FLAG))
 
 
 @dataclass(frozen=True)
 class Command:
     """A command that is judged by its exit code."""
 
-    words: tuple[str, ...] = field(repr=False)
-    text: str
+    command: UserCommand
     load: Load = field(default=Load.SINGLE, init=False)
 
     def __str__(self) -> str:
-        return self.text
+        return self.command.text
 
     def start(self, pace: Pace, name: str, on_sample: Callable[[Request], None]) -> Flow:
         """Begin to run it. This does not wait for the first run, which may be long."""
-        return _Runs(CommandHost(pace.cluster, pace.namespace, self.words, is_repeated=True), name, on_sample)
+        return _Runs(CommandHost(pace.cluster, pace.namespace, self.command.words, is_repeated=True), name, on_sample)
 
     def format_for_replay(self, _given: GivenValues) -> str:
         """Return it with placeholders for the values that may be secret."""
-        return format_step(self.words)
+        return format_step(self.command.words)
 
 
 class _Runs:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from argosy._base.tasks import background
-from argosy._faults.engine.changes.commands import parse_step
+from argosy._faults.engine.changes.commands import parse_command, parse_step
 from argosy.deploy.faults.fault import FaultError
 
 
@@ -39,6 +39,27 @@ def test_a_steps_text_omits_values() -> None:
 def test_a_wrong_command_is_rejected(source: str, message: str) -> None:
     with pytest.raises(FaultError, match=message):
         parse_step(source)
+
+
+@pytest.mark.parametrize(
+    "line", ["true\ntrue", "true\r\ntrue\r\n", "true a\rtrue", "true a; true", "true a&&true", "true >log", "true a|"]
+)
+def test_a_second_command_never_becomes_arguments(line: str) -> None:
+    with pytest.raises(FaultError, match=r"--traffic: .*without a shell"):
+        parse_command(line, "--traffic")
+
+
+@pytest.mark.parametrize(
+    ("line", "arguments"),
+    [
+        ("\ntrue a\r\n\n", ["a"]),
+        ("true \\\n  a \\\r\n  b", ["a", "b"]),
+        ("true 'a\\\nb' \"c\nd\\\ne\"", ["a\\\nb", "c\nde"]),
+        ("true '&&' \\; http://a/?b=1&c=2", ["&&", ";", "http://a/?b=1&c=2"]),
+    ],
+)
+def test_one_command_is_split_as_a_shell_would(line: str, arguments: list[str]) -> None:
+    assert parse_command(line, "--step").words == ("true", *arguments)
 
 
 def test_a_cancelled_command_is_ended(tmp_path: Path) -> None:
