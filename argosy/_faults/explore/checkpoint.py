@@ -17,10 +17,11 @@ from msgspec import Struct
 
 from argosy._base.errors import describe_error
 from argosy._base.files import atomic_file
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.core.coverage import Result
 from argosy._faults.explore.core.findings import Finding
 from argosy._faults.explore.core.points import Point
-from argosy._faults.explore.settings import Settings, SetupError
+from argosy._faults.explore.settings import Settings
 
 FORMAT: Final = 1
 MAX_DIRECTORIES: Final = 2000

@@ -9,6 +9,7 @@ from typing import Final
 from argosy._base.errors import describe_error
 from argosy._base.host import RealClock
 from argosy._base.verdict import Doubt
+from argosy._faults.errors import SetupError
 from argosy._faults.explore import checkpoint
 from argosy._faults.explore.core.checks import stuck_pods
 from argosy._faults.explore.core.coverage import TRIED
@@ -18,7 +19,7 @@ from argosy._faults.explore.core.points import Point
 from argosy._faults.explore.core.report import Report
 from argosy._faults.explore.learning import Learning
 from argosy._faults.explore.pool import Pool, open_pool
-from argosy._faults.explore.settings import PATIENCE_S, Settings, SetupError
+from argosy._faults.explore.settings import PATIENCE_S, Settings
 from argosy._faults.explore.trials import Trials
 
 MIN_PATIENCE_S: Final = 10.0

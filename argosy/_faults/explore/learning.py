@@ -10,6 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from argosy._base.verdict import Doubt
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.core.baseline import Baseline
 from argosy._faults.explore.core.checks import logs
 from argosy._faults.explore.core.checks.clean_run import (
@@ -30,7 +31,7 @@ from argosy._faults.explore.pool import Pool
 from argosy._faults.explore.references import SLOW_SETTLE_S, References
 from argosy._faults.explore.run.job import Job, Outcome
 from argosy._faults.explore.selection import Selection
-from argosy._faults.explore.settings import Settings, SetupError, identify
+from argosy._faults.explore.settings import Settings, identify
 
 MAX_DESCRIBED_STEPS: Final = 12
 MAX_LISTED: Final = 5

@@ -23,9 +23,9 @@ from argosy._base.well_known import SAFE_PATH_ENV
 from argosy._diagnosis.recording import secret_values
 from argosy._diagnosis.recording.redaction import redact_struct
 from argosy._diagnosis.recording.text_redaction import redact_text
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.core.findings import Failure
 from argosy._faults.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
-from argosy._faults.explore.settings import SetupError
 
 RUNS_PER_CPU: Final = 6
 """Even a run that goes well spends most of its time making sure that nothing more happens. While the CPUs are

@@ -10,9 +10,10 @@ from typing import Final
 
 from argosy._base.config_file.documents import decode_for_search
 from argosy._base.files.pipes import is_piped
-from argosy._faults.explore import rendering
-from argosy._faults.explore.settings import Action, SetupError
+from argosy._faults.errors import SetupError
+from argosy._faults.explore.settings import Action
 from argosy._faults.explore.suites import chainsaw, kuttl
+from argosy._faults.manifests import rendering
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests import reading
 

@@ -4,7 +4,6 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
 
-from argosy._base.errors import UserError
 from argosy._faults.explore.core.coverage import FULL_COVERAGE, Shard
 from argosy._kube import versions
 from argosy._kube.objects import meta
@@ -14,10 +13,6 @@ PATIENCE_S: Final = 75.0
 """The default time that an operator gets to recover. kopf retries a failed handler after 60 seconds."""
 SETTLE_S: Final = 1.0
 NODES: Final = 3
-
-
-class SetupError(UserError):
-    """Raised by `argosy explore` when the operator or the test scenario does not work even without a fault."""
 
 
 class Identity(NamedTuple):

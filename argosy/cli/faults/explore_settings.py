@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from argosy._base.config_file.schema import suggest_name
 from argosy._base.host import RealClock
 from argosy._base.terminal import sanitize_text
-from argosy._faults.explore import rendering, scenario
+from argosy._faults.explore import scenario
 from argosy._faults.explore.core.coverage import parse_coverage, parse_shard
 from argosy._faults.explore.core.ordering import FIRST_PHASE
 from argosy._faults.explore.core.points import SELECTABLE
@@ -20,6 +20,7 @@ from argosy._faults.explore.project.configuration import FILE_NAME, MAX_NODES, N
 from argosy._faults.explore.project.host import require_namespaces
 from argosy._faults.explore.project.summary import format_own_crds, format_summary
 from argosy._faults.explore.settings import NODES, SETTLE_S, Settings
+from argosy._faults.manifests import rendering
 from argosy._faults.report.ids import parse_ids
 from argosy._kube import versions
 from argosy.cli.faults.explore_options import Options

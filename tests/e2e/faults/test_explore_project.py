@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.project import own_crds
 from argosy._faults.explore.project.configuration import Configuration
 from argosy._faults.explore.project.host import can_create_namespaces
 from argosy._faults.explore.project.inference import add_own_crds, infer
-from argosy._faults.explore.rendering import render
-from argosy._faults.explore.settings import SetupError
+from argosy._faults.manifests.rendering import render
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from argosy._faults.engine.evidence import Cause
-from argosy._faults.simulation.inputs.objects import SCALER_KINDS, dig
+from argosy._faults.manifests.fields import SCALER_KINDS, dig
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 

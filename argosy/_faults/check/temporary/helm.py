@@ -15,8 +15,8 @@ from typing import Final
 from argosy._base.errors import UserError
 from argosy._faults.check.options import Source
 from argosy._faults.check.temporary import patching
-from argosy._faults.explore import charts, rendering
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests import charts, rendering
+from argosy._faults.manifests.fields import dig
 from argosy._kube import versions
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import Manifest

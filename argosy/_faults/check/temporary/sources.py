@@ -18,7 +18,7 @@ from argosy._faults.check.temporary.stand_ins.inventory import (
     group_of,
     name_object,
 )
-from argosy._faults.explore import rendering
+from argosy._faults.manifests import rendering
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import KUSTOMIZATION_FILES, MANIFEST_SUFFIXES, Manifest

@@ -18,6 +18,7 @@ from argosy._base.host import RealClock
 from argosy._base.tasks import background
 from argosy._base.verdict import Doubt
 from argosy._diagnosis.recording import log_files
+from argosy._faults.errors import SetupError
 from argosy._faults.explore import checkpoint, explorer
 from argosy._faults.explore.core.coverage import TRIED, Result
 from argosy._faults.explore.core.findings import Finding
@@ -38,7 +39,7 @@ from argosy._faults.explore.gotest.packages import Go, Suite, digest_sources, fi
 from argosy._faults.explore.gotest.plans import DEFAULT_FAULTS, Plan, count_rounds, plan_points
 from argosy._faults.explore.gotest.runner import Runner, prepare_environment
 from argosy._faults.explore.gotest.transcript import FRAME, Name, Transcript, remove_markers
-from argosy._faults.explore.settings import Settings, SetupError
+from argosy._faults.explore.settings import Settings
 from argosy._faults.report.ids import PART_CHARS
 
 NO_RESULT_REMEDY: Final = (

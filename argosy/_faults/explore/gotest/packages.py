@@ -14,8 +14,8 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import Struct
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.gotest import processes
-from argosy._faults.explore.settings import SetupError
 
 CONTROLLER_RUNTIME: Final = "sigs.k8s.io/controller-runtime"
 MANAGER: Final = f"{CONTROLLER_RUNTIME}/pkg/manager"

@@ -11,10 +11,10 @@ from itertools import dropwhile
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.project import go_programs
 from argosy._faults.explore.project.layouts import read_argosy_module
 from argosy._faults.explore.project.repository import Repository
-from argosy._faults.explore.settings import SetupError
 from argosy._kube.objects.types import JsonObject
 
 BUILT_PROGRAM: Final = "argosy-results/bin/operator"

@@ -4,8 +4,8 @@ import subprocess
 import sys
 import tempfile
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore import pod_root
-from argosy._faults.explore.settings import SetupError
 
 
 def can_create_namespaces() -> bool:

@@ -7,12 +7,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from argosy._faults.explore import charts, scenario
+from argosy._faults.errors import SetupError
+from argosy._faults.explore import scenario
 from argosy._faults.explore.project import commands, installation, layouts, own_crds, samples
 from argosy._faults.explore.project.configuration import FILE_NAME, Configuration
 from argosy._faults.explore.project.host import can_create_namespaces, require_namespaces
 from argosy._faults.explore.project.repository import Repository
-from argosy._faults.explore.settings import NODES, Action, Settings, SetupError
+from argosy._faults.explore.settings import NODES, Action, Settings
+from argosy._faults.manifests import charts
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 

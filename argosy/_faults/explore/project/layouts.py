@@ -9,11 +9,11 @@ from typing import Final, NamedTuple
 
 from argosy._base import yaml_io
 from argosy._base.errors import UserError, describe_error
-from argosy._faults.explore import rendering
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.project.installation import INSTALLED_KINDS, OPERATOR_NAME, WORKLOADS, find_workload
 from argosy._faults.explore.project.repository import Repository, is_auxiliary
 from argosy._faults.explore.scenario import CRD
-from argosy._faults.explore.settings import SetupError
+from argosy._faults.manifests import rendering
 from argosy._kube.objects import meta
 from argosy._sdk.manifests.reading import KUSTOMIZATION_FILES, Manifest
 

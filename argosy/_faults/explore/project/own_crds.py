@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.learning import require_trace
 from argosy._faults.explore.pool import open_pool
 from argosy._faults.explore.project.installation import drop_peerings
@@ -14,7 +15,7 @@ from argosy._faults.explore.project.repository import Repository
 from argosy._faults.explore.references import SLOW_SETTLE_S
 from argosy._faults.explore.run.job import Job
 from argosy._faults.explore.scenario import CRD
-from argosy._faults.explore.settings import Settings, SetupError
+from argosy._faults.explore.settings import Settings
 from argosy._kube.objects.types import JsonObject
 
 REMEDY: Final = "pass the CRDs with --setup, or pass --scenario"

@@ -9,8 +9,8 @@ from typing import Final
 
 from argosy._base.config_file.documents import MAX_FILE_BYTES, decode_for_search
 from argosy._base.errors import UserError
-from argosy._faults.explore.rendering import CHART_FILE, read_file
-from argosy._faults.explore.settings import SetupError
+from argosy._faults.errors import SetupError
+from argosy._faults.manifests.rendering import CHART_FILE, read_file
 from argosy._sdk.manifests import reading
 from argosy._sdk.manifests.reading import Manifest
 

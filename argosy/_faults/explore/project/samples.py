@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from argosy._base.config_file.documents import parse_documents
 from argosy._base.errors import UserError
-from argosy._faults.explore import rendering
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.core.checks.named_objects import build_placeholders
 from argosy._faults.explore.core.checks.spec_changes import Change, list_changes
 from argosy._faults.explore.project import companions, sample_values
@@ -17,7 +17,8 @@ from argosy._faults.explore.project.installation import PEERINGS, find_crd, find
 from argosy._faults.explore.project.repository import Repository
 from argosy._faults.explore.project.sample_values import Sample
 from argosy._faults.explore.scenario import CRD
-from argosy._faults.explore.settings import NODES, Action, Identity, SetupError, identify
+from argosy._faults.explore.settings import NODES, Action, Identity, identify
+from argosy._faults.manifests import rendering
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import KUSTOMIZATION_FILES, Manifest

@@ -5,12 +5,12 @@ import shlex
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from argosy._faults.explore import rendering
 from argosy._faults.explore.arguments import select_arguments
 from argosy._faults.explore.project.inference import Project
 from argosy._faults.explore.project.installation import find_container
 from argosy._faults.explore.project.layouts import PYPROJECT
 from argosy._faults.explore.scenario import CRD
+from argosy._faults.manifests import rendering
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 

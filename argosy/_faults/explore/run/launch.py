@@ -4,6 +4,7 @@ import os
 import re
 import sys
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore import pod_root
 from argosy._faults.explore.arguments import build_shell_command
 from argosy._faults.explore.run import webhooks
@@ -12,7 +13,7 @@ from argosy._faults.explore.run.pod import identity
 from argosy._faults.explore.run.pod.updates import Files, OperatorPod, locate_files, write_files
 from argosy._faults.explore.run.programs import Program
 from argosy._faults.explore.run.world import World
-from argosy._faults.explore.settings import Action, Settings, SetupError
+from argosy._faults.explore.settings import Action, Settings
 from argosy.node_agent.pod_spec.environment import expand_variables
 
 

@@ -12,6 +12,7 @@ import msgspec
 
 from argosy._base.errors import UserError, describe_error
 from argosy._base.well_known import EXPLORE_SOCKET_ENV_VAR
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.core.baseline import Baseline
 from argosy._faults.explore.core.findings import Failure
 from argosy._faults.explore.core.trace import Step, Trace
@@ -30,7 +31,7 @@ from argosy._faults.explore.run.steps import Steps
 from argosy._faults.explore.run.test_link import TestLink
 from argosy._faults.explore.run.waiting import WaitingReporter
 from argosy._faults.explore.run.world import RunFailed, RunFinished, World
-from argosy._faults.explore.settings import PATIENCE_S, Action, Assertion, SetupError
+from argosy._faults.explore.settings import PATIENCE_S, Action, Assertion
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.deploy.lifecycle import launch, recording

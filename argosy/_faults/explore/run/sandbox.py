@@ -14,8 +14,9 @@ import orjson
 
 from argosy._base.host import real_host
 from argosy._base.tasks import background
+from argosy._faults.errors import SetupError
 from argosy._faults.explore import pod_root
-from argosy._faults.explore.settings import Settings, SetupError
+from argosy._faults.explore.settings import Settings
 from argosy._kube.objects import meta
 from argosy._wire import pki
 from argosy._wire.http2.network import Http2Network

@@ -9,6 +9,7 @@ from typing import Final, Protocol
 from argosy._base.cluster_environment import without_overrides
 from argosy._base.host import RealClock
 from argosy._diagnosis.recording.text_redaction import redact_text
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.core.checks import kopf_handlers, logs
 from argosy._faults.explore.core.findings import Failure
 from argosy._faults.explore.core.trace import Trace
@@ -18,7 +19,6 @@ from argosy._faults.explore.run.objects import ClusterObjects
 from argosy._faults.explore.run.programs import Program
 from argosy._faults.explore.run.sandbox import Sandbox
 from argosy._faults.explore.run.tracer import Tracer
-from argosy._faults.explore.settings import SetupError
 from argosy._kube.objects import meta
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 

@@ -10,7 +10,8 @@ from typing import Any, Final, Literal
 
 from argosy._base.config_file.documents import parse_documents, read_text
 from argosy._base.errors import UserError, describe_error
-from argosy._faults.explore.settings import Action, Assertion, SetupError
+from argosy._faults.errors import SetupError
+from argosy._faults.explore.settings import Action, Assertion
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import MANIFEST_SUFFIXES

@@ -6,7 +6,8 @@
 from pathlib import Path
 from typing import Any, Final, Literal, NamedTuple
 
-from argosy._faults.explore.settings import Action, SetupError
+from argosy._faults.errors import SetupError
+from argosy._faults.explore.settings import Action
 from argosy._faults.explore.suites.builder import TIMEOUT_S, Builder, Located, expand_when_run, reading, require_only
 from argosy._faults.explore.suites.expressions import bind_tree, fill_template
 from argosy._kube.objects import meta

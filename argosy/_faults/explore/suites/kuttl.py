@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Final
 
 from argosy._base.config_file.documents import decode_for_search
-from argosy._faults.explore.settings import Action, SetupError
+from argosy._faults.errors import SetupError
+from argosy._faults.explore.settings import Action
 from argosy._faults.explore.suites.builder import TIMEOUT_S, Builder, Located, expand_when_run, reading, require_only
 from argosy._kube.objects.types import JsonObject
 

@@ -14,6 +14,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from argosy._base.verdict import Doubt
+from argosy._faults.manifests.fields import dig, pod_template
 from argosy._faults.simulation.history import estimates
 from argosy._faults.simulation.history.measurements import Measurements
 from argosy._faults.simulation.history.queries import HistoryFlags, read_history
@@ -22,7 +23,7 @@ from argosy._faults.simulation.inputs.catalog import Catalog
 from argosy._faults.simulation.inputs.cluster.rollouts import convert_rollouts
 from argosy._faults.simulation.inputs.flags import InputFlags
 from argosy._faults.simulation.inputs.model_file import Model, read_flag
-from argosy._faults.simulation.inputs.objects import Key, dig, pod_template
+from argosy._faults.simulation.inputs.objects import Key
 from argosy._faults.simulation.inputs.variants import Setup
 from argosy._faults.simulation.result import Backtest, Result, Series
 from argosy._faults.simulation.scenario import Scenario, ScenarioError, Workload

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from argosy._base.config_file import documents as config_documents
 from argosy._base.config_file.documents import STANDARD_INPUT, display_name
 from argosy._base.verdict import Doubt
+from argosy._faults.manifests.fields import dig
 from argosy._faults.simulation.inputs import workloads
 from argosy._faults.simulation.inputs.catalog import Catalog
 from argosy._faults.simulation.inputs.cluster.live import Snapshot, read_cluster
@@ -29,14 +30,7 @@ from argosy._faults.simulation.inputs.load.workload_loads import WorkloadLoads, 
 from argosy._faults.simulation.inputs.metric_delays import apply_metric_delays
 from argosy._faults.simulation.inputs.model_file import Model, read_model
 from argosy._faults.simulation.inputs.node_groups import build_node_groups, read_node_flags
-from argosy._faults.simulation.inputs.objects import (
-    SIMULATED_KINDS,
-    Key,
-    ObjectSet,
-    collect_objects,
-    dig,
-    list_triggers,
-)
+from argosy._faults.simulation.inputs.objects import SIMULATED_KINDS, Key, ObjectSet, collect_objects, list_triggers
 from argosy._faults.simulation.inputs.references import resolve_references
 from argosy._faults.simulation.inputs.values import (
     MAX_DURATION_S,

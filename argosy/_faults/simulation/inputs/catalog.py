@@ -5,16 +5,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy._base.config_file.schema import suggest_name
-from argosy._faults.simulation.inputs.objects import (
-    NAME_LABELS,
-    SCALER_KINDS,
-    WORKLOAD_KINDS,
-    Key,
-    ObjectSet,
-    dig,
-    pod_template,
-    scale_target,
-)
+from argosy._faults.manifests.fields import SCALER_KINDS, WORKLOAD_KINDS, dig, pod_template
+from argosy._faults.simulation.inputs.objects import NAME_LABELS, Key, ObjectSet, scale_target
 from argosy._faults.simulation.inputs.values import list_names, quote
 from argosy._kube.objects.types import JsonObject
 

@@ -9,8 +9,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from argosy._base.well_known import DEFAULT_CONTAINER_ANNOTATION
+from argosy._faults.manifests.fields import dig, pod_template
 from argosy._faults.simulation.inputs.catalog import Catalog
-from argosy._faults.simulation.inputs.objects import Key, dig, pod_template
+from argosy._faults.simulation.inputs.objects import Key
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import ScenarioError
 from argosy._kube.objects.types import JsonObject

@@ -5,7 +5,7 @@ from typing import Any, Final, Protocol
 
 from msgspec.structs import replace
 
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
 from argosy._faults.simulation.inputs.values import format_duration
 from argosy._faults.simulation.scenario import Workload
 from argosy._kube.objects.types import JsonObject

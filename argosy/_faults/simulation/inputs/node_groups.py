@@ -7,15 +7,11 @@ from typing import Any, Final
 from argosy._base.config_file.documents import FieldPath
 from argosy._base.verdict import Doubt
 from argosy._base.well_known import ZONE_LABEL
+from argosy._faults.manifests.placement import Placement
 from argosy._faults.simulation.inputs.catalog import Catalog
+from argosy._faults.simulation.inputs.cluster.groups import GroupFields, choose_group_name, list_placements
 from argosy._faults.simulation.inputs.cluster.karpenter import add_node_pools
 from argosy._faults.simulation.inputs.cluster.nodes import group_nodes
-from argosy._faults.simulation.inputs.cluster.placement import (
-    GroupFields,
-    Placement,
-    choose_group_name,
-    list_placements,
-)
 from argosy._faults.simulation.inputs.cluster.selected_pools import build_selected_pools
 from argosy._faults.simulation.inputs.model_file import MAX_NODES, Model, read_flag
 from argosy._faults.simulation.inputs.objects import NODE_KINDS, ObjectSet

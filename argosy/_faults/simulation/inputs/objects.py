@@ -5,11 +5,12 @@ Mirror pods, finished Jobs and pods, and objects that a workload owns are ignore
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from argosy._base.config_file.documents import Document
 from argosy._base.config_file.schema import suggest_name
 from argosy._base.verdict import Doubt
+from argosy._faults.manifests.fields import SCALER_KINDS, WORKLOAD_KINDS, dig
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import PROVISIONER, ScenarioError
 from argosy._kube.kinds import BUILTIN_KINDS, KINDS
@@ -18,11 +19,6 @@ from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import Manifest, extract_objects
 
 MAX_OBJECTS: Final = 20_000
-WORKLOAD_KINDS: Final = (
-    *("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "DaemonSet"),
-    *("Job", "CronJob", "ScaledJob", "Pod"),
-)
-SCALER_KINDS: Final = ("HorizontalPodAutoscaler", "ScaledObject")
 SIMULATED_KINDS: Final = (
     *("Namespace", "PriorityClass", "RuntimeClass", "StorageClass", "LimitRange", "ResourceQuota", "ServiceAccount"),
     *("ConfigMap", "MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding", "ValidatingAdmissionPolicy"),
@@ -97,25 +93,6 @@ class ObjectSet:
     def of_kinds(self, *kinds: str) -> list[tuple[Key, JsonObject]]:
         """Return the objects of these kinds, sorted by key."""
         return [(key, self.manifests[key].obj) for key in sorted(self.manifests) if key.kind in kinds]
-
-
-def dig(value: Any, *path: str, default: Any = None) -> Any:
-    """Return the value at `path` in an object that is not validated yet.
-
-    Return `default` if the value is missing, or if there is a default and the value has another type.
-    """
-    for key in path:
-        value = value.get(key) if isinstance(value, dict) else None
-    return value if default is None or type(value) is type(default) else default
-
-
-def pod_template(obj: JsonObject) -> JsonObject:
-    """Return a workload's pod template, or the object itself if it is a Pod."""
-    if obj["kind"] == "Pod":
-        return obj
-    job = {"CronJob": ("jobTemplate", "spec"), "ScaledJob": ("jobTargetRef",)}.get(obj["kind"], ())
-    template: JsonObject = dig(obj, "spec", *job, "template", default={})
-    return template
 
 
 def scale_target(key: Key, scaler: JsonObject) -> Key:

@@ -3,16 +3,8 @@
 from typing import Final
 
 from argosy._base.config_file.schema import suggest_name
-from argosy._faults.simulation.inputs.objects import (
-    SCALER_KINDS,
-    WORKLOAD_KINDS,
-    IgnoredWorkload,
-    Key,
-    ObjectSet,
-    dig,
-    pod_template,
-    scale_target,
-)
+from argosy._faults.manifests.fields import SCALER_KINDS, WORKLOAD_KINDS, dig, pod_template
+from argosy._faults.simulation.inputs.objects import IgnoredWorkload, Key, ObjectSet, scale_target
 from argosy._faults.simulation.result import Note
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import Manifest

@@ -7,9 +7,10 @@ from pathlib import PurePath
 from typing import Final
 
 from argosy._base.config_file.schema import suggest_name
+from argosy._faults.manifests.fields import SCALER_KINDS, dig
 from argosy._faults.simulation.inputs.documents import read_documents
 from argosy._faults.simulation.inputs.model_file import Model, read_model
-from argosy._faults.simulation.inputs.objects import SCALER_KINDS, Key, ObjectSet, collect_objects, dig, scale_target
+from argosy._faults.simulation.inputs.objects import Key, ObjectSet, collect_objects, scale_target
 from argosy._faults.simulation.inputs.values import quote, split_name
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import ScenarioError

@@ -7,11 +7,12 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from argosy._faults.manifests.fields import dig, pod_template
 from argosy._faults.simulation.inputs.catalog import Catalog
 from argosy._faults.simulation.inputs.containers import put_application_first
 from argosy._faults.simulation.inputs.failure_modes import add_failure_modes
 from argosy._faults.simulation.inputs.model_file import MAX_PODS, Model
-from argosy._faults.simulation.inputs.objects import Key, dig, list_triggers, pod_template
+from argosy._faults.simulation.inputs.objects import Key, list_triggers
 from argosy._faults.simulation.inputs.values import format_duration, list_names
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import TESTED_PODS, UNTESTED_SIZE, Load, ScenarioError, Sidecar, Workload

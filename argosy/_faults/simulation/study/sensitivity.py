@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
 from argosy._faults.simulation.scenario import Scenario, ScenarioError, Workload
 
 MODES: Final = ("auto", "off", "together", "each")

@@ -19,7 +19,7 @@ from argosy._faults.check.file.accepted import FIRST_REASON, parse_findings
 from argosy._faults.check.file.flags import ACCEPTED, FILE_NAME, Flag, Given
 from argosy._faults.check.options import Installation, Source, hide_flag
 from argosy._faults.check.temporary.sources import Sources
-from argosy._faults.explore.settings import SetupError
+from argosy._faults.errors import SetupError
 from argosy.cli.faults.check_file import schema
 from argosy.cli.faults.check_file.suggestions import list_values_files, suggest
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from argosy._base.errors import UserError
 from argosy._faults.check.temporary.stand_ins.inventory import count_replicas, name_object
-from argosy._faults.explore import rendering
+from argosy._faults.manifests import rendering
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import MANIFEST_SUFFIXES

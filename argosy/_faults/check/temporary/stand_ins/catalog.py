@@ -8,7 +8,7 @@ from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Refere
 from argosy._faults.check.temporary.stand_ins.kinds import GroupKind, define_kinds
 from argosy._faults.check.temporary.stand_ins.routes import provide_routes
 from argosy._faults.check.temporary.stand_ins.volumes import provide_volumes
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from argosy._base.host import Host
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, group_of
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._wire import pki

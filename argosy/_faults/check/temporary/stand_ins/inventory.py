@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from argosy._faults.simulation.inputs.objects import WORKLOAD_KINDS, dig, pod_template
+from argosy._faults.manifests.fields import WORKLOAD_KINDS, dig, pod_template
 from argosy._kube.kinds import BUILTIN_KINDS
 from argosy._kube.kinds.networking.ingress_ownership import STAND_IN_LABEL
 from argosy._kube.objects import meta

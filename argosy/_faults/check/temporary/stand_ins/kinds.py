@@ -12,7 +12,7 @@ from argosy._faults.check.temporary.stand_ins.inventory import (
     group_of,
     name_object,
 )
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from argosy._base.well_known import HOSTNAME_LABEL, ZONE_LABEL
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, count_replicas, name_object
-from argosy._faults.simulation.inputs.cluster.placement import Placement, read_placement, solve
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
+from argosy._faults.manifests.placement import Placement, read_placement, solve
 from argosy._kube.objects import meta, quantity
 from argosy._kube.objects.types import JsonObject
 from argosy._kube.scheduling.node_affinity import REQUIRED_FIELD, expression_matches

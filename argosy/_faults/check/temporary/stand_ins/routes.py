@@ -6,7 +6,7 @@ from typing import Final
 
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, group_of, name_object
 from argosy._faults.check.temporary.stand_ins.kinds import CRD, read_defined_kind
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
 from argosy._kube.kinds.networking import ingress_ownership
 from argosy._kube.kinds.networking.ingress import CLASS_ANNOTATION
 from argosy._kube.objects import meta

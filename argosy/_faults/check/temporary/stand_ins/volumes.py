@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, count_replicas
-from argosy._faults.simulation.inputs.objects import dig
+from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta, storage
 from argosy._kube.objects.types import JsonObject
 

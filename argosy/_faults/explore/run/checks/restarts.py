@@ -1,5 +1,6 @@
 """Restarts or upgrades an operator that has nothing to do, which must not disturb its workload."""
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.core.checks import clean_run, history
 from argosy._faults.explore.core.checks.harm import find_harm
 from argosy._faults.explore.core.findings import Difference, Failure
@@ -7,7 +8,6 @@ from argosy._faults.explore.run.checks.branch import Branch
 from argosy._faults.explore.run.launch import add_operator
 from argosy._faults.explore.run.settling import SLOW_CHANGE_S
 from argosy._faults.explore.run.world import RunFailed
-from argosy._faults.explore.settings import SetupError
 
 
 async def restart(branch: Branch) -> None:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.run.api import POLL_S
 from argosy._faults.explore.run.world import World
-from argosy._faults.explore.settings import SetupError
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.spec.topology import LOOPBACK

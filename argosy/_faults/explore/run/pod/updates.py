@@ -10,9 +10,10 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from argosy._base.files import atomic_file
+from argosy._faults.errors import SetupError
 from argosy._faults.explore.run.pod import identity
 from argosy._faults.explore.run.world import World
-from argosy._faults.explore.settings import Settings, SetupError
+from argosy._faults.explore.settings import Settings
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 

@@ -15,24 +15,24 @@ from itertools import islice, product
 from typing import Final
 
 from argosy._base.well_known import INSTANCE_TYPE_LABEL, ZONE_LABEL
+from argosy._faults.manifests.fields import dig
+from argosy._faults.manifests.placement import (
+    DEFAULT_LABELS,
+    PER_NODE_LABELS,
+    Placement,
+    read_requirements,
+    require_labels,
+    solve,
+)
+from argosy._faults.simulation.inputs.cluster.groups import GroupFields, choose_group_name
 from argosy._faults.simulation.inputs.cluster.nodes import (
     CAPACITY_TYPE_LABEL,
     NODE_POOL_LABEL,
     list_extended,
     read_taints,
 )
-from argosy._faults.simulation.inputs.cluster.placement import (
-    DEFAULT_LABELS,
-    PER_NODE_LABELS,
-    GroupFields,
-    Placement,
-    choose_group_name,
-    read_requirements,
-    require_labels,
-    solve,
-)
 from argosy._faults.simulation.inputs.model_file import MAX_NODES
-from argosy._faults.simulation.inputs.objects import ObjectSet, dig
+from argosy._faults.simulation.inputs.objects import ObjectSet
 from argosy._faults.simulation.result import Note
 from argosy._kube.objects.types import JsonObject
 from argosy._kube.scheduling.node_affinity import expression_matches

@@ -6,14 +6,9 @@ from typing import Final
 
 from argosy._base.config_file.documents import Document
 from argosy._base.verdict import Doubt
+from argosy._faults.manifests.fields import SCALER_KINDS, WORKLOAD_KINDS
 from argosy._faults.simulation.inputs.model_file import FlagDocument
-from argosy._faults.simulation.inputs.objects import (
-    CUSTOM_KINDS,
-    MAX_OBJECTS,
-    SCALER_KINDS,
-    WORKLOAD_KINDS,
-    find_owner_kind,
-)
+from argosy._faults.simulation.inputs.objects import CUSTOM_KINDS, MAX_OBJECTS, find_owner_kind
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import ScenarioError
 from argosy._kube.kinds import KINDS

@@ -5,13 +5,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from argosy._base.well_known import INSTANCE_TYPE_LABEL, ZONE_LABEL
-from argosy._faults.simulation.inputs.cluster.placement import (
-    PER_NODE_LABELS,
-    GroupFields,
-    Placement,
-    choose_group_name,
-)
-from argosy._faults.simulation.inputs.objects import ObjectSet, dig
+from argosy._faults.manifests.fields import dig
+from argosy._faults.manifests.placement import PER_NODE_LABELS, Placement
+from argosy._faults.simulation.inputs.cluster.groups import GroupFields, choose_group_name
+from argosy._faults.simulation.inputs.objects import ObjectSet
 from argosy._faults.simulation.result import Note
 from argosy._kube.objects import quantity
 from argosy._kube.objects.types import JsonObject

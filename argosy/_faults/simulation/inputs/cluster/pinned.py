@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from argosy._base.well_known import HOSTNAME_LABEL
-from argosy._faults.simulation.inputs.objects import dig, pod_template
+from argosy._faults.manifests.fields import dig, pod_template
 from argosy._faults.simulation.scenario import NodeGroup
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject

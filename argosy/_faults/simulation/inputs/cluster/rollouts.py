@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from argosy._faults.simulation.inputs.objects import SCALER_KINDS, IgnoredWorkload, Key, ObjectSet, dig, scale_target
+from argosy._faults.manifests.fields import SCALER_KINDS, dig
+from argosy._faults.simulation.inputs.objects import IgnoredWorkload, Key, ObjectSet, scale_target
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import ScenarioError
 from argosy._kube.objects import meta

@@ -3,14 +3,8 @@
 from collections.abc import Sequence
 
 from argosy._base.well_known import ZONE_LABEL
-from argosy._faults.simulation.inputs.cluster.placement import (
-    DEFAULT_LABELS,
-    PER_NODE_LABELS,
-    GroupFields,
-    Placement,
-    choose_group_name,
-    solve,
-)
+from argosy._faults.manifests.placement import DEFAULT_LABELS, PER_NODE_LABELS, Placement, solve
+from argosy._faults.simulation.inputs.cluster.groups import GroupFields, choose_group_name
 from argosy._faults.simulation.inputs.values import list_names
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import DEFAULT_ZONES

@@ -7,13 +7,13 @@ from typing import Final
 
 from argosy._base import yaml_io
 from argosy._base.config_file.documents import display_name
+from argosy._faults.manifests.fields import dig
 from argosy._faults.simulation.inputs.load import prometheus
 from argosy._faults.simulation.inputs.load.csv_series import CsvSeries
 from argosy._faults.simulation.inputs.load.exports import cloudwatch, datadog, load_testers, request_logs
 from argosy._faults.simulation.inputs.load.exports.records import Header, list_headers
 from argosy._faults.simulation.inputs.load.series import LoadFormat, Series, check_series_count
 from argosy._faults.simulation.inputs.load.table import read_table
-from argosy._faults.simulation.inputs.objects import dig
 from argosy._faults.simulation.inputs.values import MAX_FILE_BYTES, read_bytes
 from argosy._faults.simulation.scenario import ScenarioError
 

@@ -12,6 +12,7 @@ from functools import partial
 import pytest
 from msgspec.structs import replace
 
+from argosy._faults.errors import SetupError
 from argosy._faults.explore import checkpoint, explorer
 from argosy._faults.explore.core.coverage import Shard
 from argosy._faults.explore.core.findings import Difference, Failure
@@ -23,7 +24,7 @@ from argosy._faults.explore.explorer import Listener
 from argosy._faults.explore.html_report import save_report
 from argosy._faults.explore.learning import Learning
 from argosy._faults.explore.run.job import Job, Outcome
-from argosy._faults.explore.settings import PATIENCE_S, Action, Settings, SetupError
+from argosy._faults.explore.settings import PATIENCE_S, Action, Settings
 from argosy._faults.explore.trials import MAX_REPLAYS, Trials
 from tests.root import ROOT
 from tests.unit.argosy._faults.explore.core.traces import make, ref, trace_of

@@ -12,11 +12,11 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final
 
+from argosy._faults.manifests.fields import dig
 from argosy._faults.simulation.inputs.load.csv_series import CsvSeries, build_json_series
 from argosy._faults.simulation.inputs.load.exports.records import Header
 from argosy._faults.simulation.inputs.load.series import LoadFormat, Series
 from argosy._faults.simulation.inputs.load.table import read_table
-from argosy._faults.simulation.inputs.objects import dig
 from argosy._faults.simulation.scenario import ScenarioError
 
 _STATISTICS: Final = ("Sum", "SampleCount", "Average", "Maximum", "Minimum")

@@ -18,13 +18,13 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from argosy._faults.manifests.fields import dig
 from argosy._faults.simulation.inputs.load.counters import Rises, accumulate_rises
 from argosy._faults.simulation.inputs.load.csv_series import CsvSeries
 from argosy._faults.simulation.inputs.load.exports.records import Header, read_json_lines, split_lines
 from argosy._faults.simulation.inputs.load.exports.request_logs import Request, count_requests
 from argosy._faults.simulation.inputs.load.series import LoadFormat, Samples, Series
 from argosy._faults.simulation.inputs.load.table import is_time_name, read_table
-from argosy._faults.simulation.inputs.objects import dig
 from argosy._faults.simulation.inputs.values import list_names, quote
 from argosy._faults.simulation.scenario import ScenarioError
 

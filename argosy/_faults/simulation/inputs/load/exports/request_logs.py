@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from argosy._faults.manifests.fields import dig
 from argosy._faults.simulation.inputs.load.dates import read_moment
 from argosy._faults.simulation.inputs.load.exports.records import Header, read_json_lines, split_lines
 from argosy._faults.simulation.inputs.load.series import MAX_SERIES, LoadFormat, Samples, Series, split_words
@@ -26,7 +27,6 @@ from argosy._faults.simulation.inputs.load.times import (
     count_midnights,
     is_unix_time,
 )
-from argosy._faults.simulation.inputs.objects import dig
 from argosy._faults.simulation.inputs.values import MAX_DURATION_S, format_duration, quote
 from argosy._faults.simulation.scenario import ScenarioError
 

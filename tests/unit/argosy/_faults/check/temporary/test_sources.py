@@ -12,7 +12,7 @@ import pytest
 from argosy._base.errors import UserError
 from argosy._faults.check.options import Installation, Source
 from argosy._faults.check.temporary.sources import Sources
-from argosy._faults.explore.rendering import find_tool
+from argosy._faults.manifests.rendering import find_tool
 
 pytestmark = pytest.mark.slow
 

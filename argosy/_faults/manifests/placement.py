@@ -1,22 +1,18 @@
-"""Finds what pods require of nodes, so that node groups can be derived on which they can be scheduled."""
+"""Finds what pods require of nodes, so that nodes can be chosen on which they can be scheduled."""
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import count
 from typing import Any, Final
 
 from argosy._base.well_known import HOSTNAME_LABEL, ZONE_LABEL
-from argosy._faults.simulation.inputs.catalog import Catalog
-from argosy._faults.simulation.inputs.objects import dig, pod_template
+from argosy._faults.manifests.fields import dig
 from argosy._kube.objects.types import JsonObject
 from argosy._kube.scheduling.node_affinity import PREFERRED_FIELD, REQUIRED_FIELD, expression_matches
 from argosy._kube.scheduling.resources import spec_requests
 
 PER_NODE_LABELS: Final = (ZONE_LABEL, HOSTNAME_LABEL)
 DEFAULT_LABELS: Final = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
-GroupFields = dict[str, Any]
-"""A node group as the model file describes it, after validation. One of Nodes also has `initialZones`."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,14 +38,6 @@ class Placement:
             )
             for term in self.terms
         )
-
-
-def list_placements(catalog: Catalog) -> list[Placement]:
-    """Return each workload's requirements. Malformed fields are skipped, because the API server reports them."""
-    return [
-        read_placement(catalog.labels[key], dig(pod_template(obj), "spec", default={}), key.kind == "DaemonSet")
-        for key, obj in catalog.objects.items()
-    ]
 
 
 def read_placement(workload: str, spec: JsonObject, is_daemon: bool = False) -> Placement:
@@ -121,10 +109,3 @@ def solve(requirements: Sequence[JsonObject]) -> dict[str, list[str]] | None:
         candidates = dict.fromkeys([*named, *nearby, DEFAULT_LABELS.get(key, "true")])
         found[key] = [value for value in candidates if all(expression_matches(each, {key: value}) for each in own)]
     return found if all(found.values()) else None
-
-
-def choose_group_name(wanted: str, taken: Collection[str]) -> str:
-    """Return a valid name for a node group that is close to `wanted` and not taken."""
-    name = re.sub(r"[^a-z0-9]+", "-", wanted.lower())[:32].strip("-") or "nodes"
-    numbered = (f"{name[:27]}-{number}" for number in count(2))
-    return name if name not in taken else next(each for each in numbered if each not in taken)

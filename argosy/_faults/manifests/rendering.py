@@ -14,8 +14,8 @@ from typing import Final
 from argosy._base.cluster_environment import without_overrides
 from argosy._base.config_file.documents import iter_documents, parse_documents, read_text
 from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.explore import charts
-from argosy._faults.explore.settings import SetupError
+from argosy._faults.errors import SetupError
+from argosy._faults.manifests import charts
 from argosy._kube import versions
 from argosy._kube.objects import meta
 from argosy._sdk.manifests import reading
