@@ -11,9 +11,10 @@ COMMITS = {
     "0.4.0": "f9f82b9a",
     "0.7.0": "12256ff06",
     "0.8.0": "c41a978db",
+    "0.9.0": "376284c04",
 }
 """The releases that wrote the archives `tests/stored/release-*`."""
-LAST = "0.8.0"
+LAST = "0.9.0"
 """The release whose programs, clusters and backups tests/e2e/test_releases.py tries with today's code."""
 
 

@@ -17,7 +17,7 @@ These are the fields of `cluster.json` that earlier releases reject, by the stat
 import re
 from typing import Final, NamedTuple
 
-RELEASE: Final = "0.9.0"
+RELEASE: Final = "0.10.0"
 """This release, as in pyproject.toml. Reading the package's metadata would slow down the start of every process."""
 OLDEST_RUNNING_RELEASE: Final = "0.8.0"
 """The oldest release whose processes may keep running beside those of this one during an upgrade."""
