@@ -42,16 +42,11 @@ class Chaos(Injection):
         from argosy._faults.chaos_test.options import ChaosTestOptions
         from argosy._faults.chaos_test.result import ChaosTestFailed
         from argosy._faults.chaos_test.run import run_test
-        from argosy.deploy.lifecycle.known_secrets import redact_output
+        from argosy._faults.report.console import Console
 
         self.before_component_fault()
         chosen = ChaosTestOptions(targets, os.fspath(workload), **options)
-
-        def say(text: str) -> None:
-            print(redact_output(text, self._layout.name), flush=True)  # With -s, pytest passes this on as it is.
-
-        result, _ = run_test(self._layout.name, chosen, say)
-        say(str(result))
+        result, _ = run_test(self._layout.name, chosen, Console())
         if result.is_interrupted:
             raise KeyboardInterrupt
         if check and result.verdict != "passed":

@@ -43,7 +43,8 @@ def run_chaos_test(path: Path, *, loses_writes: bool) -> Report:
     result.warn(MARKUP)
     result.operations[0].error = LONG_ERROR
     result.report = str(path)
-    chaos_report.save_report(result)
+    for file in chaos_report.plan_files(result):
+        file.write()
     if loses_writes:
         return Report("Failed", [result.anomalies[0].text, f"fault 1, {MARKUP}"])
     return Report("Passed", ["Writes", "Downtime"])

@@ -28,7 +28,7 @@ _AUTHORIZATION: Final = re.compile(
     r"""(authorization\W{1,8}(?:bearer|basic|token) ++|\b(?P<alone>bearer) ++)(?P<value>[\w.~+/=:-]++)""",
     re.IGNORECASE,
 )
-_IN_URL: Final = re.compile(r"""(://[^\s/:@"']*+:)[^\s/@"']++(?=@)""")
+_IN_URL: Final = re.compile(r"""(://[^\s/:@"']*+:)(?!SECRET@)[^\s/@"']++(?=@)""")
 _JWT: Final = re.compile(r"eyJ[\w-]*+(?:\.[\w-]++){0,4}")
 _SHORTEST_JWT_HEADER: Final = 11
 _TOKEN: Final = re.compile(
@@ -44,14 +44,14 @@ _COMMAND: Final = re.compile(
 )
 _CONTENT: Final = re.compile(
     r"""(--from-literal[= ]'?[\w.-]{1,253}+=|--docker-password[= ]|(?<!\w)(?:-p|--patch)[= '"])"""
-    r"(?!(?:VALUE|PASSWORD)(?!\S)).*"
+    r"(?!(?:VALUE|PASSWORD)(?!\S)|SECRET(?![^\s'])).*"
 )
 """Matches the Secret data in a kubectl command. It extends to the end of the line, because the quoting is unknown."""
 _NO_CREDENTIAL: Final = re.compile(
-    r"…|VALUE|PASSWORD|(?i:true|false|yes|no|on|off|null|none|enabled|disabled"
+    r"…|VALUE|PASSWORD|SECRET|\{key\}|\{setup\.\w+\}|(?i:true|false|yes|no|on|off|null|none|enabled|disabled"
     r"|ok|valid|expired|invalid|missing|required|revoked|refreshed|rejected)[.;)]?"
 )
-"""Matches switches, states, and the placeholders in the commands that `argosy why` suggests. It must match the whole
+"""Matches switches, states, and the placeholders in suggested commands and replay commands. It must match the whole
 value, because a password may begin with one of these words.
 """
 _WORDS: Final = (b"token", b"passw", b"passphrase", b"key", b"secret", b"bearer", b"authorization", b"eyj", b"@")
@@ -108,7 +108,8 @@ def _without_flag_value(match: re.Match[str]) -> str:
 
 
 def _without_authorization(match: re.Match[str]) -> str:
-    return match[0] if match["alone"] and _is_prose(match["value"]) else match[1] + REDACTED
+    is_harmless = match["value"] == "SECRET" or (match["alone"] and _is_prose(match["value"]))
+    return match[0] if is_harmless else match[1] + REDACTED
 
 
 def _without_value(match: re.Match[str], first_key_end: int) -> str:

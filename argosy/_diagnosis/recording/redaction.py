@@ -7,7 +7,7 @@ processes are merged into one recording, so that it does not slow down the clust
 import base64
 import contextlib
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -95,7 +95,7 @@ def redact_json(value: Any, level: int = 0) -> Any:
     """Return a JSON value with credentials redacted. `level` is how deeply it was nested in JSON strings."""
     if isinstance(value, str):
         return _redact_string(value, level)
-    if isinstance(value, list):
+    if isinstance(value, list | tuple):
         return [REDACTED if _follows_flag(value, at) else redact_json(item, level) for at, item in enumerate(value)]
     if not isinstance(value, dict):
         return value
@@ -122,7 +122,7 @@ def redact_json(value: Any, level: int = 0) -> Any:
     return result
 
 
-def _follows_flag(words: list[Any], at: int) -> bool:
+def _follows_flag(words: Sequence[Any], at: int) -> bool:
     """Return whether `words[at]` is a secret on a command line, because it follows a flag such as `--token`."""
     flag, word = words[at - 1] if at else None, words[at]
     if not isinstance(flag, str) or not isinstance(word, str) or word.startswith("-"):

@@ -4,6 +4,9 @@ Like the masks of a CI job, they belong to the process: whatever it writes for s
 `argosy._diagnosis.recording.redaction` or `text_redaction`, which consult `known`. An API server in the same process
 adds to it directly, and `secret_history` adds what other processes saw.
 
+A value is left where it is part of an object's name, as a chart's default password often is. Hiding it there would
+make patches and commands invalid, and the gap would give the value away.
+
 The time for a search depends on the text's length, and hardly on the number of values.
 """
 
@@ -26,6 +29,7 @@ from argosy._kube.objects.types import JsonObject
 
 MAX_KNOWN_BYTES: Final = 256 << 20
 """Beyond this, the largest values are forgotten. Among equals, those that were last seen longest ago go first."""
+MAX_NAMES: Final = 100_000
 MIN_FRAGMENT_BYTES: Final = 8
 """What is left of a value in shortened text is hidden from this length on."""
 MAX_FRAGMENT_BYTES: Final = 256
@@ -54,6 +58,20 @@ def list_values(secret: JsonObject, earlier: JsonObject | None = None) -> list[S
             with contextlib.suppress(ValueError, TypeError):  # It was written to etcd by hand.
                 found.append(SecretValue(meta.key(secret), key, pybase64.b64decode(encoded)))
     return [value for value in found if len(value.data) >= MIN_SECRET_CHARS]
+
+
+def list_names(obj: JsonObject) -> Iterator[str]:
+    """Yield the names by which patches and commands refer to an object, its pods and their containers."""
+    template = meta.spec(obj).get("template")
+    for each in (obj, template) if isinstance(template, dict) else (obj,):
+        metadata, spec = each.get("metadata") or {}, meta.spec(each)
+        names = [metadata.get("name"), metadata.get("namespace")]
+        # A label may hold any value, so only those that look like names count.
+        names += (value for value in (metadata.get("labels") or {}).values() if secret_forms.is_name(str(value)))
+        for field in ("containers", "initContainers", "volumes", "ports"):
+            if isinstance(items := spec.get(field), list):
+                names += (item.get("name") for item in items if isinstance(item, dict))
+        yield from (name for name in names if isinstance(name, str))
 
 
 class _Index:
@@ -129,6 +147,28 @@ def _is_in_word(data: bytes, start: int, end: int) -> bool:
     return is_joined and secret_forms.is_word(data[start:end].decode("latin-1"))
 
 
+class _Names:
+    """Tells whether a value that was found in a text is part of a name."""
+
+    def __init__(self) -> None:
+        self._names: set[bytes] = set()
+        self._places: dict[bytes, list[tuple[bytes, int]]] = {}
+        """For each value that was found, the names that have it, with its offset in them."""
+
+    def add(self, names: Iterable[str]) -> None:
+        encoded = (each.encode(errors="surrogateescape") for each in names if len(each) >= MIN_SECRET_CHARS)
+        self._names.update(itertools.islice(encoded, MAX_NAMES - len(self._names)))
+        self._places.clear()
+
+    def cover(self, data: bytes, start: int, end: int) -> bool:
+        if not self._names or end - start > MAX_FRAGMENT_BYTES:
+            return False
+        if (value := data[start:end]) not in self._places:
+            pattern = re.compile(re.escape(value))
+            self._places[value] = [(name, found.start()) for name in self._names for found in pattern.finditer(name)]
+        return any(at <= start and data.startswith(name, start - at) for name, at in self._places[value])
+
+
 class SecretValues:
     """A set of Secrets' values. Adding one is cheap, because it is indexed only before the next search."""
 
@@ -137,7 +177,8 @@ class SecretValues:
         self.clear()
 
     def clear(self) -> None:
-        """Forget all values."""
+        """Forget all values and names."""
+        self._names = _Names()
         self._values: dict[SecretValue, None] = {}
         self._size_bytes = 0
         self._index = _Index()
@@ -161,6 +202,11 @@ class SecretValues:
             if self._size_bytes > MAX_KNOWN_BYTES:
                 self._forget_largest()
         return new
+
+    def spare(self, names: Iterable[str]) -> None:
+        """Leave these names of objects and files whole, even if a value is part of one."""
+        with self._lock:
+            self._names.add(names)
 
     def _forget_largest(self) -> None:
         self.is_incomplete = True
@@ -202,7 +248,8 @@ class SecretValues:
         with self._lock:
             while self._unindexed:
                 self._index.add(secret_forms.list_forms(*self._unindexed.pop()))
-            return sorted(span for span in self._index.find(data) if span[0] < span[1])
+            found = self._index.find(data)
+            return sorted(span for span in found if span[0] < span[1] and not self._names.cover(data, *span))
 
 
 known: Final = SecretValues()

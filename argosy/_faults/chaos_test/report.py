@@ -3,8 +3,6 @@
 from collections.abc import Iterator
 from typing import Final
 
-from argosy._base.errors import describe_error
-from argosy._base.files import atomic_file
 from argosy._base.terminal import format_table
 from argosy._base.verdict import Verdict
 from argosy._faults.chaos_test import evidence, summary
@@ -12,7 +10,7 @@ from argosy._faults.chaos_test.kinds import KINDS
 from argosy._faults.chaos_test.result import Anomaly, ChaosTestResult
 from argosy._faults.chaos_test.transactions import drawing, findings
 from argosy._faults.chaos_test.transactions.elle import render_elle_history
-from argosy._faults.report.files import write_html
+from argosy._faults.report.files import File, render_html
 from argosy._faults.report.model import Case, Outcome, Problem, Report, Showing, Table
 from argosy._faults.report.plot import Band, Event, Mark, Plot
 
@@ -35,30 +33,29 @@ _LEGEND: Final = {
 }
 
 
-def save_report(result: ChaosTestResult) -> None:
-    """Write a result's report and evidence. If that fails, the result says so instead of naming the files."""
+def plan_files(result: ChaosTestResult) -> list[File]:
+    """Name a result's report and evidence in the result, and return these files, which are not written yet."""
     stem = result.report.removesuffix(".html")
-    try:
-        if result.operations:
-            atomic_file.write(f"{stem}.history.jsonl", evidence.render_history(result), 0o644)
-            result.history_file = f"{stem}.history.jsonl"
-            # Redaction cannot find every secret that an application logs.
-            atomic_file.write(f"{stem}.pods.log", evidence.render_log(result), 0o600)
-            result.log_file = f"{stem}.pods.log"
-        if transactions := result.transactions:
-            atomic_file.write(f"{stem}.elle.json", render_elle_history(transactions, result.final_lists), 0o644)
-            result.elle_file = f"{stem}.elle.json"
-        report = build_report(result)
-        report.plot = _draw(result) if result.operations else None
-        # The terminal lists every fault beside the verdict, whereas the page has them below its first screen.
-        if blamed := [f"fault {each.number}, {each.text} ({each.lost:,})" for each in result.faults if each.lost]:
-            report.figures = {"Likely cause of the lost writes": "; ".join(blamed), **report.figures}
-        write_html(
-            result.report, report, "chaos_test/transactions.html", result=result, drawing=drawing, findings=findings
-        )
-    except OSError as error:
-        result.report = ""
-        result.notes.append(f"the report could not be written: {describe_error(error)}")
+    if result.operations:
+        result.history_file, result.log_file = f"{stem}.history.jsonl", f"{stem}.pods.log"
+    if result.transactions:
+        result.elle_file = f"{stem}.elle.json"
+    return [
+        File(result.history_file, lambda: evidence.render_history(result)),
+        # Redaction cannot find every secret that an application logs.
+        File(result.log_file, lambda: evidence.render_log(result), 0o600),
+        File(result.elle_file, lambda: render_elle_history(result.transactions, result.final_lists)),
+        File(result.report, lambda: _render_page(result)),
+    ]
+
+
+def _render_page(result: ChaosTestResult) -> bytes:
+    report = build_report(result)
+    report.plot = _draw(result) if result.operations else None
+    # The terminal lists every fault beside the verdict, whereas the page has them below its first screen.
+    if blamed := [f"fault {each.number}, {each.text} ({each.lost:,})" for each in result.faults if each.lost]:
+        report.figures = {"Likely cause of the lost writes": "; ".join(blamed), **report.figures}
+    return render_html(report, "chaos_test/transactions.html", result=result, drawing=drawing, findings=findings)
 
 
 def build_report(result: ChaosTestResult) -> Report:

@@ -1,7 +1,7 @@
 """Runs a chaos test from start to end: finds the target, plans the faults, runs them, shrinks them and reports."""
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -22,7 +22,7 @@ from argosy._faults.chaos_test.judging.verdict import accept_known, add_judgemen
 from argosy._faults.chaos_test.kinds import KILL_OPERATOR, KINDS, STEP
 from argosy._faults.chaos_test.opening import open_testbed
 from argosy._faults.chaos_test.options import ChaosTestOptions, build_replay_command
-from argosy._faults.chaos_test.report import build_report, save_report
+from argosy._faults.chaos_test.report import build_report, plan_files
 from argosy._faults.chaos_test.result import ChaosTestResult
 from argosy._faults.chaos_test.shrink import shrink_faults
 from argosy._faults.chaos_test.testbed import Testbed
@@ -33,7 +33,8 @@ from argosy._faults.engine.disturbances.kubernetes_upgrade import UPGRADE, choos
 from argosy._faults.engine.interrupt import stop_on_signals
 from argosy._faults.engine.user_code import confine_to_cluster
 from argosy._faults.injection import Injection
-from argosy._faults.report.files import junit_for_errors, reserve_path, write_junit
+from argosy._faults.report.console import Console
+from argosy._faults.report.files import files_for_errors, list_ci_files, reserve_path
 from argosy._faults.report.model import Report
 from argosy._faults.report.progress import Progress
 from argosy._faults.report.text import format_text
@@ -41,29 +42,29 @@ from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.schedule import FAILOVER_S, Step
-from argosy.deploy.lifecycle.known_secrets import load_secret_values
+from argosy.deploy.lifecycle import known_secrets
 from argosy.deploy.spec.layout import Layout
 
 MAX_SEED: Final = 1_000_000
 MIN_IDLE_S: Final = 10.0
 
 
-def run_test(cluster: str, options: ChaosTestOptions, say: Callable[[str], None]) -> tuple[ChaosTestResult, Report]:
-    """Run a test and write its reports. `say` gets lines of progress.
+def run_test(cluster: str, options: ChaosTestOptions, console: Console) -> tuple[ChaosTestResult, Report]:
+    """Run a test, print its progress and its verdict, and write its reports.
 
     Raises UserError, ValueError or OSError if the test cannot start.
     """
-    with junit_for_errors(options.junit, "chaos test"):
+    with files_for_errors("chaos test", options.junit), known_secrets.follow(cluster):
         options.validate()
         if options.seed is None:
             options = replace(options, seed=real_host().rng.randrange(MAX_SEED))
-        result = _run(cluster, options, Progress(say))
+        result = _run(cluster, options, Progress(console.say))
     timeline.record_result(Layout(cluster), result)
-    load_secret_values(Layout(cluster))
-    save_report(result)
+    files = plan_files(result)
     report = build_report(result)
     result.summary = format_text(report)
-    write_junit(options.junit, report)
+    console.conclude(report, result.summary, [*list_ci_files(report, options.junit), *files])
+    result.doubts = [*result.doubts, *report.unwritten]
     return result, report
 
 

@@ -141,6 +141,7 @@ class CheckOptions:
     recovery_timeout_s: float = 90.0
     report: str = ""
     junit: str = ""
+    summary: str = ""
     installation: Installation | None = None
     file: UsedFile | None = None
     parsed_requests: Sequence[Traffic] = ()

@@ -1,5 +1,6 @@
-"""Turns a check's result into its report, and writes that and the merged patch."""
+"""Turns a check's result into its report, prints its verdict, and writes its files."""
 
+import os
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -7,8 +8,6 @@ from typing import Final
 
 import msgspec
 
-from argosy._base.errors import describe_error
-from argosy._base.files import atomic_file
 from argosy._base.terminal import format_table
 from argosy._base.verdict import Verdict
 from argosy._diagnosis.recording.text_redaction import redact_text
@@ -23,7 +22,8 @@ from argosy._faults.check.result import CheckResult
 from argosy._faults.check.risks import listing
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Cause
-from argosy._faults.report.files import write_html
+from argosy._faults.report.console import Console
+from argosy._faults.report.files import File, list_ci_files, render_html
 from argosy._faults.report.model import LABELS, Accepting, Case, Report, Risk, Run, Table
 from argosy._faults.report.text import format_text
 
@@ -39,8 +39,17 @@ def publish(
     accepted: Collection[str],
     risks: Sequence[Cause] = (),
     file: UsedFile | None = None,
+    *,
+    console: Console | None = None,
+    junit: str = "",
+    summary: str = "",
+    more: Sequence[File] = (),
 ) -> Report:
-    """Write the patch and the HTML report, and fill in the summary. If writing fails, the result says so."""
+    """Fill in the summary and print it, and then write the patch, the reports and `more` files.
+
+    If a file cannot be written, the report's exit code and the result's doubts say so.
+    """
+    console = console or Console()
     edits = patches.merge_edits(list_passed_fixes(records))
     result.patch = redact_text(patches.format_patch(edits))
     outdated = _list_outdated(result, risks, file) if file else []
@@ -48,21 +57,11 @@ def publish(
     result.risks = [listing.build_public(each, accepted) for each in risks]
     shown = listing.list_shown(risks, accepted, is_strict=result.is_strict)
 
-    def build() -> Report:
-        built = _build_report(result, records, accepted, shown)
-        built.warnings = [*built.warnings, *outdated]
-        return _add_acceptances(built, file) if file else built
-
-    try:
-        if edits:
-            path = f"{result.report.removesuffix('.html')}.patch.yaml"
-            atomic_file.write(path, f"{result.patch}\n".encode(), 0o644)
-            result.patch_file = path
-        write_html(result.report, report := build())
-    except OSError as error:
-        result.report = ""
-        result.note(f"the report could not be written: {describe_error(error)}")
-        report = build()
+    if edits:
+        result.patch_file = f"{result.report.removesuffix('.html')}.patch.yaml"
+    report = _build_report(result, records, accepted, shown)
+    report.warnings = [*report.warnings, *outdated]
+    report = _add_acceptances(report, file) if file else report
     brief = report
     if result.findings and result.report and _is_too_long(report):
         gaps = list(report.not_covered)
@@ -79,6 +78,17 @@ def publish(
     if result.report and _is_too_long(replace(brief, details=())):
         brief = replace(brief, risks=listing.list_shown(risks, accepted, is_strict=result.is_strict, is_brief=True))
     result.summary = format_text(brief)
+    files = [
+        *list_ci_files(report, junit, summary),
+        File(result.patch_file, f"{result.patch}\n".encode),
+        File(result.report, lambda: render_html(report)),
+    ]
+    console.conclude(report, result.summary, [*files, *more])
+    if report.unwritten:
+        result.doubts = [*result.doubts, *report.unwritten]
+        result.summary = "\n".join([result.summary, *(f"Warning: {each}." for each in report.unwritten)])
+        if brief is not report and not os.path.exists(result.report):  # The summary has left details to the page.
+            console.say(format_text(replace(report, closing=())))
     return report
 
 

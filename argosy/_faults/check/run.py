@@ -1,6 +1,7 @@
 """Runs a check from start to end: connects to the cluster, runs the baseline and the scenarios, and reports."""
 
-from collections.abc import Callable, Mapping, Sequence
+import contextlib
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from argosy._base.host import real_host
@@ -11,22 +12,26 @@ from argosy._faults.check.report import publish
 from argosy._faults.check.result import CheckFailed, CheckResult
 from argosy._faults.engine.evidence import Cause
 from argosy._faults.engine.interrupt import Interrupt, stop_on_signals
-from argosy._faults.report.files import junit_for_errors, reserve_path, write_junit
+from argosy._faults.errors import MachineTrouble
+from argosy._faults.report.console import Console
+from argosy._faults.report.files import files_for_errors, reserve_path
 from argosy._faults.report.model import Report
 from argosy._faults.report.progress import Progress
 from argosy._sdk.blocking.loop_thread import LoopThread
-from argosy.deploy.lifecycle.known_secrets import redact_output
+from argosy.deploy.lifecycle import known_secrets
 
 ABANDONING_SIGNALS: Final = 3
 """How often Ctrl-C only asks for the restoring to begin. People press it twice when nothing happens at once."""
 
 
-def run_check(cluster: str, options: CheckOptions, say: Callable[[str], None]) -> tuple[CheckResult, Report]:
-    """Run a check and write its reports. `say` gets lines of progress.
+def run_check(cluster: str, options: CheckOptions, console: Console) -> tuple[CheckResult, Report]:
+    """Run a check, print its progress and its verdict, and write its reports.
 
     Raises UserError, ValueError or OSError if the check cannot start.
     """
-    with junit_for_errors(options.junit, "check"):
+    # A temporary cluster is followed from when it has a name.
+    following = contextlib.nullcontext() if options.installation else known_secrets.follow(cluster)
+    with files_for_errors("check", options.junit, options.summary), following:
         options, host = options.normalize(), real_host()
         files = options.installation.locations if options.installation else ()
         result = CheckResult(" ".join(options.targets or files), started_s=host.clock.now(), is_strict=options.strict)
@@ -34,11 +39,13 @@ def run_check(cluster: str, options: CheckOptions, say: Callable[[str], None]) -
         result.replay = build_replay_command(cluster, options)
         records: list[Record] = []
         risks: list[Cause] = []
-        stop = Interrupt()
+        stop, progress = Interrupt(), Progress(console.say, has_times=True)
         loop = LoopThread()
         try:
             with stop_on_signals(stop, ABANDONING_SIGNALS):
-                loop.run(run_course(cluster, options, result, records, risks, stop, Progress(say, has_times=True)))
+                loop.run(run_course(cluster, options, result, records, risks, stop, progress))
+        except MachineTrouble as trouble:
+            result.doubts.append(str(trouble))
         finally:
             loop.stop()
     if stop.is_set():
@@ -47,22 +54,25 @@ def run_check(cluster: str, options: CheckOptions, say: Callable[[str], None]) -
     if not result.doubts and all(each.outcome == "not covered" for each in result.scenarios):
         result.doubts.append("no scenario could run")
     result.elapsed_s = host.clock.now() - result.started_s
-    report = publish(result, records, options.accept, risks, options.file)
-    write_junit(options.junit, report)
+    report = publish(
+        result,
+        records,
+        options.accept,
+        risks,
+        options.file,
+        console=console,
+        junit=options.junit,
+        summary=options.summary,
+    )
     return result, report
 
 
 def run_in_test(cluster: str, targets: Sequence[str], must_pass: bool, options: Mapping[str, Any]) -> CheckResult:
     """Run a check for `Cluster.check`, and print what the command would. Raises CheckFailed or KeyboardInterrupt."""
     __tracebackhide__ = True
-
-    def say(text: str) -> None:
-        print(redact_output(text, cluster), flush=True)  # With -s, pytest passes this on as it is.
-
-    result, _ = run_check(cluster, CheckOptions(targets, **options), say)
+    result, _ = run_check(cluster, CheckOptions(targets, **options), Console())
     if must_pass and result.verdict != "passed" and not result.is_interrupted:
         raise CheckFailed(result)
-    say(str(result))
     if result.is_interrupted:
         raise KeyboardInterrupt
     return result

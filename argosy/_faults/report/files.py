@@ -1,20 +1,68 @@
 """Writes a report as one HTML file without scripts, as JUnit XML and as Markdown."""
 
 import contextlib
+import errno
 import os
-from collections.abc import Iterator
+import stat
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy._base.errors import UserError, describe_error
 from argosy._base.files import atomic_file
 from argosy._base.verdict import Verdict
 from argosy._diagnosis.recording.text_redaction import redact_text
+from argosy._faults.errors import MachineTrouble
 from argosy._faults.report import junit, markdown, plot, text
 from argosy._faults.report.frame import render_page
 from argosy._faults.report.model import Report
 
 DEFAULT_DIRECTORY: Final = "argosy-results"
+
+
+class File(NamedTuple):
+    """A file of a run's results. Without a path, the user has not asked for it."""
+
+    path: str
+    render: Callable[[], bytes]
+    """Returns its content, which must be redacted."""
+    mode: int = 0o644
+
+    def write(self) -> None:
+        """Write the whole file, or leave nothing of it. Raises UserError, which names it."""
+        if not self.path:
+            return
+        content = self.render()
+        try:
+            Path(self.path).parent.mkdir(parents=True, exist_ok=True)
+            if not self._swap(content):
+                with open(self.path, "wb", opener=lambda path, flags: os.open(path, flags, self.mode)) as file:
+                    file.write(content)
+        except OSError as error:
+            # Neither a part nor an earlier text may pass for this run's result.
+            with contextlib.suppress(OSError):
+                if _is_own_file(self.path):
+                    os.unlink(self.path)
+                else:
+                    os.truncate(self.path, 0)
+            kind = MachineTrouble if error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EIO) else UserError
+            raise kind(f"cannot write {self.path}: {error.strerror or describe_error(error)}") from None
+
+    def _swap(self, content: bytes) -> bool:
+        """Replace the file atomically, and return whether that was possible."""
+        # GitHub's runner must still own the summary that it has made, and a link or a pipe must stay one.
+        if os.path.lexists(self.path) and not _is_own_file(self.path):
+            return False
+        try:
+            atomic_file.write(self.path, content, self.mode)
+        except OSError:  # It may be a mount point, or the disk may have room for it only once.
+            return False
+        return True
+
+
+def _is_own_file(path: str) -> bool:
+    found = os.lstat(path)
+    return stat.S_ISREG(found.st_mode) and found.st_uid == os.geteuid()
 
 
 def reserve_path(path: str, command: str, run_id: str) -> str:
@@ -39,52 +87,45 @@ def outdate_html(path: str, command: str) -> None:
             atomic_file.write(path, f"<!doctype html><p>The {command} did not finish.</p>\n".encode(), 0o644)
 
 
-def write_html(path: str, report: Report, template: str = "report/report.html", **values: object) -> None:
-    """Write the page. Another template may extend the usual one, and gets further `values`. Raises OSError."""
+def render_html(report: Report, template: str = "report/report.html", **values: object) -> bytes:
+    """Return the page. Another template may extend the usual one, and gets further `values`."""
     page = render_page(template, report=report, at=plot, describe_remedies=text.describe_remedies, **values)
-    atomic_file.write(path, page.encode(errors="replace"), 0o644)
+    return page.encode(errors="replace")
 
 
 @contextlib.contextmanager
-def junit_for_errors(path: str, command: str) -> Iterator[None]:
-    """Leave a JUnit file with an error, if a path is given, unless the block goes on to write its own."""
+def files_for_errors(command: str, junit_path: str, summary_path: str = "") -> Iterator[None]:
+    """Leave the block's error in the JUnit file and the summary. Raises UserError if one cannot be written."""
 
     def write(error: str) -> None:
-        _write_cases(path, command, 0.0, [junit.Case(command, "setup", "error", error.partition("\n")[0], error)])
+        case = junit.Case(command, "setup", "error", error.partition("\n")[0], error)
+        File(junit_path, lambda: _render_cases(command, 0.0, [case])).write()
+        File(summary_path, lambda: markdown.format_error(command, error).encode(errors="replace")).write()
 
-    write(f"the {command} did not finish")  # A bad path should fail now, and an old result must not remain.
+    write(f"The {command} did not finish.")  # A bad path should fail now, and an old result must not remain.
     try:
         yield
     except (UserError, ValueError, OSError) as error:
-        write(describe_error(error))
+        with contextlib.suppress(UserError):  # The first error matters more.
+            write(describe_error(error))
         raise
 
 
-@contextlib.contextmanager
-def markdown_for_errors(path: str, command: str) -> Iterator[None]:
-    """Leave a summary with the block's error, if a path is given."""
-    _write_text(path, markdown.format_error(command, f"The {command} did not finish."))
-    try:
-        yield
-    except (UserError, ValueError, OSError) as error:
-        _write_text(path, markdown.format_error(command, describe_error(error)))
-        raise
-
-
-def write_markdown(path: str, report: Report) -> None:
-    """Write the summary for a CI job, if a path is given. Raises OSError."""
-    _write_text(path, markdown.format_markdown(report) if path else "")
-
-
-def _write_text(path: str, content: str) -> None:
-    if path:
-        Path(path).parent.mkdir(parents=True, exist_ok=True)
-        # The file is written in place, because GitHub's runner has made it, and must still own it.
-        Path(path).write_text(content, encoding="utf-8", errors="replace")
+def list_ci_files(report: Report, junit_path: str, summary_path: str = "") -> list[File]:
+    """Return the files for CI systems."""
+    return [
+        File(junit_path, lambda: _render_junit(report)),
+        File(summary_path, lambda: markdown.format_markdown(report).encode(errors="replace")),
+    ]
 
 
 def write_junit(path: str, report: Report) -> None:
-    """Write a test case for each of a report's cases, if a path is given. Raises OSError.
+    """Write only the JUnit file. Raises UserError."""
+    File(path, lambda: _render_junit(report)).write()
+
+
+def _render_junit(report: Report) -> bytes:
+    """Return a document with a test case for each of a report's cases.
 
     An inconclusive result is an error, because CI systems count skipped cases as success.
     """
@@ -109,13 +150,9 @@ def write_junit(path: str, report: Report) -> None:
         message = f"{'accepted risk' if risk.is_accepted else 'risk'}: {risk.text}"
         group = f"{report.command}.risk"
         cases.append(junit.Case(group, risk.name, "failure" if risk.is_failure else "skipped", message, details))
-    _write_cases(path, report.command, report.elapsed_s, cases, text.format_text(report))
+    return _render_cases(report.command, report.elapsed_s, cases, text.format_text(report))
 
 
-def _write_cases(path: str, command: str, elapsed_s: float, cases: list[junit.Case], output: str = "") -> None:
-    if path:
-        redacted = [
-            each._replace(message=redact_text(each.message), details=redact_text(each.details)) for each in cases
-        ]
-        Path(path).parent.mkdir(parents=True, exist_ok=True)
-        Path(path).write_bytes(junit.build_document(f"argosy {command}", elapsed_s, redacted, output))
+def _render_cases(command: str, elapsed_s: float, cases: list[junit.Case], output: str = "") -> bytes:
+    redacted = [each._replace(message=redact_text(each.message), details=redact_text(each.details)) for each in cases]
+    return junit.build_document(f"argosy {command}", elapsed_s, redacted, output)

@@ -144,6 +144,14 @@ class Report:
     tables: Sequence[Table] = ()
     data: JsonObject = field(default_factory=dict)
     """The command's own keys in JSON."""
+    unwritten: Sequence[str] = ()
+    """What went wrong with each file that could not be written. That is known only after the verdict is printed."""
+
+    @property
+    def exit_code(self) -> int:
+        """The verdict's exit code. A missing file turns that of a pass into that for trouble with the machine."""
+        has_trouble = self.unwritten and self.verdict is Verdict.PASSED
+        return (Verdict.INCONCLUSIVE if has_trouble else self.verdict).exit_code
 
     def list_doubts(self) -> list[str]:
         """Return the doubts about the whole run, and then those about single cases."""

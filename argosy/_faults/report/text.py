@@ -1,4 +1,4 @@
-"""Writes a report for a terminal, where the last lines are read first, and as JSON. This is pure."""
+"""Writes a report for a terminal, where the last lines are read first, and as JSON."""
 
 import json
 import textwrap
@@ -7,9 +7,9 @@ from typing import Final
 
 from argosy._base.terminal import sanitize_text
 from argosy._base.verdict import Verdict
-from argosy._diagnosis.recording.redaction import redact_json
 from argosy._diagnosis.recording.text_redaction import redact_text
 from argosy._faults.report.model import Problem, Report, Risk
+from argosy.deploy.lifecycle.known_secrets import redact_value
 
 INDENT: Final = " " * 6
 
@@ -95,4 +95,4 @@ def format_json(report: Report) -> str:
         }
         for each in report.problems
     ]
-    return json.dumps(redact_json({"verdict": report.verdict.value, **report.data, "problems": problems}), indent=1)
+    return json.dumps(redact_value({"verdict": report.verdict.value, **report.data, "problems": problems}), indent=1)

@@ -41,13 +41,14 @@ def export_logs(
     from argosy._diagnosis.recording.redaction import redact_json
     from argosy._diagnosis.recording.text_redaction import redact_text
     from argosy.deploy.lifecycle import export
-    from argosy.deploy.lifecycle.known_secrets import load_secret_values
+    from argosy.deploy.lifecycle.known_secrets import load_names, load_secret_values
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
     if not os.path.isdir(layout.log_dir) and not os.path.isdir(layout.state_dir):
         raise FileNotFoundError(no_logs_message(name))
     load_secret_values(layout)
+    load_names(name)
     export.create_export_dir(folder)
     parts: dict[str, Callable[[], str]] = {
         "machine.txt": lambda: export.describe_host(version_line()),

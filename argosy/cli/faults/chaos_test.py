@@ -5,12 +5,14 @@ import sys
 import traceback
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
 from argosy._base.errors import UserError, describe_error
 from argosy._base.terminal import sanitize_text
+from argosy._base.verdict import Verdict
+from argosy._faults.errors import MachineTrouble
 from argosy.cli.faults.default_cluster import NameOption
 from argosy.cli.faults.pod import NamespaceOption
 from argosy.cli.help_layout import grouped_by
@@ -164,38 +166,25 @@ def check_application(options: Options) -> None:
     too little was tested to tell. Ctrl-C heals the current fault and reports on the test so far.
     Cordons and replica counts are restored, but lose-volume, upgrade-kubernetes and --step are not undone.
     """
-    with exit_if_setup_is_broken(options.name):
-        as_json = is_json_output(options.output)
-        result, report = _run(options, as_json)
-    print_and_exit(report, result.summary, options.name, as_json=as_json)
-
-
-def print_and_exit(report: Report, summary: str, cluster: str, *, as_json: bool) -> NoReturn:
-    """Print the end of a check or chaos test, and exit with the code of its verdict."""
-    from argosy._faults.report.text import format_json
-
-    # A thread that the user's code has started may delay the exit.
-    print(format_json(report) if as_json else f"\n{redact_output(summary, cluster)}", flush=True)
-    raise typer.Exit(report.verdict.exit_code)
+    with exit_if_setup_is_broken():
+        _, report = _run(options, is_json_output(options.output))
+    raise typer.Exit(report.exit_code)
 
 
 @contextlib.contextmanager
-def exit_if_setup_is_broken(cluster: str) -> Iterator[None]:
-    """Print any error of the block and exit with code 2, because code 1 would claim that the application failed."""
+def exit_if_setup_is_broken() -> Iterator[None]:
+    """Print any error of the block and exit with code 2 or 3, because 1 would claim that the application failed."""
     try:
         yield
     except Exception as error:
+        from argosy.deploy.lifecycle.known_secrets import redact_output
+
         is_expected = isinstance(error, UserError | ValueError | OSError)
         problem = describe_error(error) if is_expected else traceback.format_exc()
-        print(f"argosy: {sanitize_text(redact_output(problem, cluster))}", file=sys.stderr)
-        raise typer.Exit(BROKEN_SETUP) from None
-
-
-def redact_output(text: str, cluster: str) -> str:
-    """Return a text without credentials and the values of the cluster's Secrets."""
-    from argosy.deploy.lifecycle import known_secrets
-
-    return known_secrets.redact_output(text, cluster)
+        print(f"argosy: {sanitize_text(redact_output(problem))}", file=sys.stderr)
+        raise typer.Exit(
+            Verdict.INCONCLUSIVE.exit_code if isinstance(error, MachineTrouble) else BROKEN_SETUP
+        ) from None
 
 
 def _run(options: Options, as_json: bool) -> tuple[ChaosTestResult, Report]:
@@ -211,6 +200,7 @@ def _run(options: Options, as_json: bool) -> tuple[ChaosTestResult, Report]:
     namespaces.enter_if_rootless(Layout(options.name))
     from argosy._faults.chaos_test.options import ChaosTestOptions
     from argosy._faults.chaos_test.run import run_test
+    from argosy._faults.report.console import Console
 
     if logging.lastResort:  # Client libraries log a traceback for every connection that a fault breaks.
         logging.lastResort.addFilter(logging.Filter("argosy"))
@@ -230,7 +220,4 @@ def _run(options: Options, as_json: bool) -> tuple[ChaosTestResult, Report]:
         converted["max_downtime_s"] = parse_duration_flag(options.max_downtime, "--max-downtime")
     same = {name: value for name, value in vars(options).items() if name in ChaosTestOptions.__dataclass_fields__}
     chosen = ChaosTestOptions(**same | converted)
-    stream = sys.stderr if as_json else None
-    return run_test(
-        options.name, chosen, lambda text: print(redact_output(text, options.name), file=stream, flush=True)
-    )
+    return run_test(options.name, chosen, Console(as_json))

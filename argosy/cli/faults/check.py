@@ -2,7 +2,6 @@
 
 import os
 import shlex
-import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, Final
@@ -17,8 +16,6 @@ from argosy.cli.faults.chaos_test import (
     JunitOption,
     ReportOption,
     exit_if_setup_is_broken,
-    print_and_exit,
-    redact_output,
 )
 from argosy.cli.faults.default_cluster import NameOption
 from argosy.cli.faults.pod import NamespaceOption
@@ -235,13 +232,13 @@ def check(options: Options) -> None:
     The exit code is 0 if it passed, 1 if it failed, 2 if the command is wrong or cannot start, and 3 if it is
     inconclusive.
     """
-    with exit_if_setup_is_broken(options.name):
+    with exit_if_setup_is_broken():
         if options.init or options.schema:
             _describe_file(options)
             return
         as_json = is_json_output(options.output)
-        result, report = _run(options, as_json)
-    print_and_exit(report, result.summary, options.name, as_json=as_json)
+        _, report = _run(options, as_json)
+    raise typer.Exit(report.exit_code)
 
 
 def _describe_file(options: Options) -> None:
@@ -269,19 +266,16 @@ def _run(options: Options, as_json: bool) -> tuple[CheckResult, Report]:
     require_linux("A check")
     require_cluster_extra()
     from argosy._faults.check.run import run_check
-    from argosy._faults.report.files import markdown_for_errors, outdate_html, write_markdown
+    from argosy._faults.report.console import Console
+    from argosy._faults.report.files import files_for_errors, outdate_html
 
-    def say(text: str) -> None:
-        print(redact_output(text, options.name), file=sys.stderr if as_json else None, flush=True)
-
+    console = Console(as_json)
     outdate_html(options.report, "check")
-    with markdown_for_errors(options.summary, "check"):
+    with files_for_errors("check", options.junit, options.summary):
         chosen = _read_options(options)
         if chosen.file:
-            say(f"Using {chosen.file.path}")
-        result, report = run_check(options.name, chosen, say)
-    write_markdown(options.summary, report)
-    return result, report
+            console.say(f"Using {chosen.file.path}")
+    return run_check(options.name, chosen, console)
 
 
 def _read_installation(options: Options, given: Sequence[Given]) -> Installation:
@@ -341,6 +335,7 @@ def _read_options(options: Options) -> CheckOptions:
         recovery_timeout_s=parse_duration_flag(options.recovery_timeout, "--recovery-timeout"),
         report=options.report,
         junit=options.junit,
+        summary=options.summary,
         installation=installation if installation.sources else None,
         file=check_flags.find_file(options.context),
     )

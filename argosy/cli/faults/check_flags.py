@@ -40,7 +40,7 @@ class CheckCommand(GroupedFlagsCommand):
         last = dict(given)
         is_wanted = not ctx.resilient_parsing and last.keys().isdisjoint(("--init", "--schema", "--help"))
         if is_wanted and ("--config" in last or ("--no-config" not in last and os.path.lexists(FILE_NAME))):
-            with exit_if_setup_is_broken(""):
+            with exit_if_setup_is_broken():
                 given = ctx.meta[_GIVEN] = _add_file(ctx, given)
             targets = [each.value or "" for each in given if each.flag == "targets"]
             args = [word for each in given if each.flag != "targets" for word in each.words]
@@ -95,10 +95,7 @@ def _add_file(context: typer.Context, typed: Sequence[Given]) -> list[Given]:
     path = last.get("--config", FILE_NAME)
     today = datetime.fromtimestamp(real_host().clock.now(), UTC).date()
     files.outdate_html(last.get("--report", ""), "check")
-    with (
-        files.junit_for_errors(last.get("--junit", ""), "check"),
-        files.markdown_for_errors(last.get("--summary", ""), "check"),
-    ):
+    with files.files_for_errors("check", last.get("--junit", ""), last.get("--summary", "")):
         if "--no-config" in last:
             raise ValueError("--config cannot be used with --no-config")
         if not os.path.isfile(path):

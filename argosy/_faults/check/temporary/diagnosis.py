@@ -17,7 +17,7 @@ from argosy._faults.engine.changes.commands import run_command
 from argosy._kube.objects import conditions, meta, storage
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
-from argosy.deploy.lifecycle import recording
+from argosy.deploy.lifecycle import known_secrets, recording
 from argosy.deploy.spec.layout import Layout
 
 WHY_TIMEOUT_S: Final = 20.0
@@ -59,6 +59,8 @@ def _is_failing(pod: JsonObject) -> bool:
 
 async def save_evidence(cluster: TemporaryCluster, directory: str) -> str | None:
     """Save the logs and the recording in a new directory, and return what went wrong, if anything did."""
+    await asyncio.to_thread(known_secrets.share_given_values, cluster.name)
+    await asyncio.to_thread(known_secrets.load_names, cluster.name)
     if problem := await run_command([*ARGOSY, "export", "logs", directory], cluster.environment):
         return problem
     try:

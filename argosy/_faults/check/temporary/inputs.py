@@ -3,6 +3,7 @@
 A pipe has its data only once, and other programs do not get this process's standard input or descriptors.
 """
 
+import contextlib
 import os
 import re
 import sys
@@ -10,8 +11,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy._base.config_file.documents import STANDARD_INPUT
+from argosy._base.config_file.documents import STANDARD_INPUT, iter_documents, read_text
+from argosy._base.errors import UserError
 from argosy._base.files.pipes import is_piped
+from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.check.options import Installation, Source
 from argosy._sdk.manifests.reading import MAX_MANIFEST_BYTES
 from argosy.deploy.faults.fault import FaultError
@@ -46,7 +49,10 @@ class InputCopies:
 
     def _copy_source(self, source: Source) -> Source:
         location = self._copy(source.location) if _needs_copy(source.location) else source.location
-        return replace(source, location=location, values=list(map(self._copy, source.values)))
+        values = list(map(self._copy, source.values))
+        for each in values:
+            _remember_values(each)
+        return replace(source, location=location, values=values)
 
     def _copy(self, name: str, max_bytes: int = MAX_MANIFEST_BYTES) -> str:
         if name != STANDARD_INPUT and not os.path.exists(name):
@@ -71,6 +77,15 @@ class InputCopies:
                     chunk = source.read(CHUNK_BYTES)
         self._names[str(path)] = name
         return str(path)
+
+
+def _remember_values(path: str) -> None:
+    """Keep what may be secret in a file of Helm values out of all output."""
+    given = GivenValues()
+    with contextlib.suppress(UserError, ValueError):  # Helm reports a file that is not valid.
+        for document in iter_documents(path, read_text(path), allows_duplicate_keys=True):
+            given.hide_document(document.data)
+    given.remember()
 
 
 def _needs_copy(name: str) -> bool:

@@ -25,6 +25,12 @@ VALUE = "Zk29xQ7mPw41"
         ("curl -H 'X-Id: @' -H 'Accept: text/html'", "curl -H 'X-Id: SECRET' -H 'Accept: text/html'"),
         ("sh -c 'helm --set a=@ && true'", "sh -c 'helm --set a=SECRET && true'"),
         ("""sh -c 'helm --set a="@"'""", "sh -c SECRET"),
+        ("./seed.sh --password tiger @ -t@ --as=@", "./seed.sh --password SECRET SECRET -tSECRET --as=SECRET"),
+        ("env API_KEY=@ A=@ mysql -ptiger -h db.test", "env API_KEY=SECRET A=SECRET mysql -pSECRET -h db.test"),
+        ("curl -u me:tiger -b id=@ https://ci/hook/@", "curl -u me:SECRET -b SECRET https://ci/hook/SECRET"),
+        ("kubectl exec my-db-0 -- login my-pass-phrase", "kubectl exec my-db-0 -- login SECRET"),
+        ("helm upgrade my-shop ./chart -n my-ns --wait", "helm upgrade my-shop ./chart -n my-ns --wait"),
+        ("k6 run --vus 10 tests/smoke.js http://api:80/a", "k6 run --vus 10 tests/smoke.js http://api:80/a"),
     ],
 )
 def test_a_command_keeps_only_plain_values(command: str, shown: str) -> None:
@@ -39,6 +45,16 @@ def test_output_that_quotes_a_value_is_redacted_but_names_stay_in_reports() -> N
     assert given.redact(text) == "(redacted) (redacted) (redacted)"
     given.remember()
     assert redact_text(text) == "(redacted) my-shop mail.example.com"
+
+
+def test_a_file_of_values_keeps_the_settings_that_patches_quote() -> None:
+    kept = {"type": "RollingUpdate", "topologyKey": "kubernetes.io/hostname", "existingSecret": "shop-login"}
+    env = [{"name": "DB_PASSWORD", "value": "tigers"}]
+    given = GivenValues()
+    given.hide_document({**kept, "licence": VALUE, "env": env, "db": {"rootPw": "correct-horse"}})
+    given.remember()
+    shown = " ".join(kept.values())
+    assert redact_text(f"{shown} {VALUE} tigers correct-horse") == shown + " (redacted)" * 3
 
 
 @pytest.mark.parametrize(

@@ -1,17 +1,15 @@
 """Test that the values of Secrets are hidden in what Argosy prints while a test runs."""
 
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 
+from argosy._diagnosis.given_values import GivenValues
+from argosy._diagnosis.recording import secret_values
 from argosy._diagnosis.recording.secret_history import SecretHistory
 from argosy._diagnosis.recording.secret_values import SecretValue
-from argosy._faults.chaos_test import run as chaos_test_run
-from argosy._faults.check import run as check_run
 from argosy._faults.explore.run.sandbox import RunLayout
-from argosy.chaos import Chaos
+from argosy._faults.report.console import Console
 from argosy.deploy.lifecycle import known_secrets
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import reports
@@ -27,28 +25,43 @@ def layout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Layout:
     return made
 
 
-@pytest.mark.parametrize("tool", ["check", "chaos test"])
-def test_what_a_tool_prints_during_a_test_has_no_value(
-    tool: str, layout: Layout, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    """`pytest -s` shows this output as it is."""
+def add_secret(layout: Layout, value: bytes) -> None:
     history = SecretHistory(f"{layout.secret_history_dir}/api", layout.secret_history_key_file, list)
+    history.add([SecretValue("default/db", "password", value)])
 
-    class Result(str):
-        verdict, is_interrupted = "passed", False
 
-    def run(_cluster: str, _options: Any, say: Callable[[str], None]) -> tuple[Result, None]:
-        history.add([SecretValue("default/db", "k", b"Vk9mQ2xw7Lp0")])
-        say("progress Vk9mQ2xw7Lp0")
-        return Result("result Vk9mQ2xw7Lp0"), None
-
-    monkeypatch.setattr(check_run, "run_check", run)
-    monkeypatch.setattr(chaos_test_run, "run_test", run)
-    if tool == "check":
-        check_run.run_in_test(layout.name, ["app=db"], True, {})
-    else:
-        Chaos(layout.name).test("app=db", workload="redis")
+def test_a_line_has_no_value_that_a_followed_cluster_has_just_got(
+    layout: Layout, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with known_secrets.follow(layout.name):
+        add_secret(layout, b"Vk9mQ2xw7Lp0")
+        Console().say("progress Vk9mQ2xw7Lp0")
+        add_secret(layout, b"Zr5tYh3nLast")
+    Console().say("result Zr5tYh3nLast")
     assert capsys.readouterr().out == "progress (redacted)\nresult (redacted)\n"
+
+
+def test_a_password_stays_only_within_the_names_of_objects(layout: Layout) -> None:
+    pod = {"metadata": {"labels": {"app": "synapse-web"}}, "spec": {"containers": [{"name": "synapse-main"}]}}
+    secret_values.known.spare(
+        secret_values.list_names({"metadata": {"name": "my-synapse"}, "spec": {"template": pod}})
+    )
+    names = "deployment/my-synapse my-synapse-5d9f7-x2k app=synapse-web synapse-main"
+    with known_secrets.follow(layout.name):
+        add_secret(layout, b"synapse")
+        saved = known_secrets.redact_value({"login synapse": [(names, "user-synapse")], "count": 3})
+    assert saved == {"login (redacted)": [[names, "user-(redacted)"]], "count": 3}
+
+
+def test_another_process_learns_the_values_that_the_user_gave(layout: Layout) -> None:
+    Path(layout.secret_history_dir).mkdir()
+    given = GivenValues()
+    given.hide_header("Authorization: Bearer Vk9mQ2xw7Lp0")
+    given.remember()
+    known_secrets.share_given_values(layout.name)
+    secret_values.known.clear()
+    known_secrets.load_secret_values(layout)
+    assert secret_values.known.replace("got Vk9mQ2xw7Lp0") == "got (redacted)"
 
 
 @pytest.mark.parametrize("has_dropped", [False, True])

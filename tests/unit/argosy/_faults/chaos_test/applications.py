@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from argosy._faults.chaos_test.attempt import Attempt
 from argosy._faults.chaos_test.options import ChaosTestOptions
-from argosy._faults.chaos_test.report import build_report, save_report
+from argosy._faults.chaos_test.report import build_report, plan_files
 from argosy._faults.chaos_test.result import ChaosTestResult
 from argosy._faults.chaos_test.testbed import Testbed
 from argosy._faults.chaos_test.traffic.address_guard import AddressGuard
@@ -96,5 +96,6 @@ def summarize(result: ChaosTestResult) -> str:
 
 def render_report(result: ChaosTestResult) -> str:
     with tempfile.TemporaryDirectory() as directory:
-        save_report(copy := replace(result, report=f"{directory}/report.html"))
+        for file in plan_files(copy := replace(result, report=f"{directory}/report.html")):
+            file.write()
         return Path(copy.report).read_text()

@@ -5,7 +5,7 @@ from pathlib import Path
 from argosy._diagnosis.recording import secret_values
 from argosy._diagnosis.recording.secret_values import SecretValue
 from argosy._faults.chaos_test.history import ClientOperation
-from argosy._faults.chaos_test.report import save_report
+from argosy._faults.chaos_test.report import plan_files
 from argosy._faults.chaos_test.result import ChaosTestResult, ClusterEvent, LogLine
 
 
@@ -15,7 +15,8 @@ def test_no_file_has_a_credential(tmp_path: Path) -> None:
     result = ChaosTestResult("sts/db", "redis", 1, "", elapsed_s=2.0, report=str(tmp_path / "report.html"))
     result.operations = [ClientOperation("write", 1, pod="db-0", failed=2, error=text)]
     result.events, result.logs, result.doubts = [ClusterEvent(1, "db-0", text)], [LogLine(1, "db-0/c", text)], [text]
-    save_report(result)
+    for file in plan_files(result):
+        file.write()
     files = [path.read_text() for path in tmp_path.iterdir()]
     assert len(files) == 3 and result.logs[0].text == text
     for written in files:
