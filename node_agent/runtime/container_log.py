@@ -3,6 +3,9 @@
 A line is `TIME STREAM TAG CONTENT`, where TAG starts with P for a partial line and F for its final part
 (k8s.io/cri-client `pkg/logs`). `KubeletServer` calls this. The runtime writes the file, which may be rotated while it
 is being followed.
+
+Upstream loses the files that a slow follower has missed without a word. Here it reads those that are left, and gets a
+notice in place of the others.
 """
 
 import asyncio
@@ -13,12 +16,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy._kube.objects.times import parse_rfc3339
+from argosy._sdk.pod_logs.lines import LOSS_NOTICE
 from argosy.node_agent.runtime import rotated_logs
 from argosy.node_agent.runtime.interface import NOT_FOUND, ContainerState, ContainerStatus, RuntimeFailure
 
 CHUNK_BYTES: Final = 64 << 10
 MAX_LINE_BYTES: Final = 1 << 20
 """Longer runs without a line break are split into lines."""
+MAX_OPEN_ATTEMPTS: Final = 5
 POLL_MIN_S: Final = 0.02
 POLL_MAX_S: Final = 0.25
 RUNNING_CHECK_INTERVAL_S: Final = 0.5
@@ -41,6 +46,8 @@ class LogOptions:
     limit_bytes: int | None = None
     stream: str = ""
     """`stdout` or `stderr` alone; empty: both."""
+    is_resuming: bool = False
+    """Whether the reader keeps its place by timestamps, and so also wants the lines of rotated files."""
 
 
 def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions:
@@ -87,6 +94,7 @@ def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions
         since_s=since,
         limit_bytes=number("limitBytes", 1),
         stream="" if stream == "all" else stream,
+        is_resuming=flag("timestamps") and bool(one("sinceTime")) and not one("tailLines"),
     )
 
 
@@ -124,6 +132,11 @@ class LogFormatter:
             self._late_enough = True
         prefix = _fix_width(time) + b" " if self._options.timestamps and not middle else b""
         return self._limit(prefix + content + (b"" if partial else b"\n"))
+
+    def format_loss(self) -> bytes:
+        """Return the line that stands for deleted files."""
+        ending, self._is_in_line = b"\n" * (self._is_in_line and self._late_enough), False
+        return self._limit(ending + LOSS_NOTICE)
 
     def _is_late(self, time: bytes) -> bool:
         assert self._options.since_s is not None
@@ -195,7 +208,7 @@ async def read_log(path: str, options: LogOptions, running: Callable[[], Awaitab
 
     `running` returns whether the container still runs. Raises FileNotFoundError if there is no log.
     """
-    reader = _Reader(os.open(path, os.O_RDONLY | os.O_CLOEXEC))
+    reader = await _open_first(path, options)
     try:
         if options.tail_lines is not None:
             reader.offset = tail_offset(reader.fd, options.tail_lines)
@@ -205,11 +218,11 @@ async def read_log(path: str, options: LogOptions, running: Callable[[], Awaitab
                 yield text
                 await asyncio.sleep(0)
             elif not reader.more:
-                if not options.follow or formatter.is_limit_reached:
+                if not (options.follow or reader.number) or formatter.is_limit_reached:
                     break
-                following = await _wait(reader, path, running)
+                following = await _wait(reader, path, running if options.follow else _is_never_running)
                 if following is None:
-                    options = LogOptions()
+                    options, reader.number = LogOptions(), 0
                 elif following is not reader:
                     os.close(reader.fd)
                     reader = following
@@ -221,11 +234,38 @@ async def read_log(path: str, options: LogOptions, running: Callable[[], Awaitab
         os.close(reader.fd)
 
 
+async def _is_never_running() -> bool:
+    return False
+
+
+async def _open_first(path: str, options: LogOptions) -> _Reader:
+    """Open the file in which the requested lines begin."""
+    if options.is_resuming and options.since_s is not None:
+        for _ in range(MAX_OPEN_ATTEMPTS):
+            with contextlib.suppress(FileNotFoundError):  # It was just compressed or deleted.
+                rotated = rotated_logs.list_rotated_logs(path)
+                number = next((each for each in rotated if os.stat(rotated[each]).st_mtime >= options.since_s), 0)
+                if not number:
+                    break
+                fd = await asyncio.to_thread(rotated_logs.open_log, rotated[number])
+                has_loss = number == min(rotated) > 1 and not _begins_before(fd, options.since_s)
+                return _Reader(fd, number, follows_loss=has_loss)
+    return _Reader(os.open(path, os.O_RDONLY | os.O_CLOEXEC))
+
+
+def _begins_before(fd: int, unix_s: float) -> bool:
+    try:
+        return parse_rfc3339(os.pread(fd, 64, 0).partition(b" ")[0].decode()) < unix_s
+    except ValueError:
+        return False
+
+
 class _Reader:
     """Reads whole lines from a growing file."""
 
-    def __init__(self, fd: int, number: int = 0) -> None:
+    def __init__(self, fd: int, number: int = 0, *, follows_loss: bool = False) -> None:
         self.fd = fd
+        self._follows_loss = follows_loss
         self.number = number
         """The rotation number, if it was known when the file was opened."""
         self.offset = 0
@@ -238,6 +278,9 @@ class _Reader:
         The result may be empty before the end of the file. Check the attribute `self.more` to learn whether any data
         was read.
         """
+        if self._follows_loss:
+            self._follows_loss = False
+            return formatter.format_loss()
         data = os.pread(self.fd, CHUNK_BYTES, self.offset)
         self.more = bool(data)
         self.offset += len(data)
@@ -271,15 +314,27 @@ async def _wait(reader: _Reader, path: str, running: Callable[[], Awaitable[bool
             return reader
         # A reader that lags must pass through every rotated log.
         own = reader.number or rotated_logs.rotation_number(reader.fd, path)
-        number, successor = rotated_logs.find_next_log(reader.fd, path, own)
-        if successor:
+        if rotated_logs.find_next_log(reader.fd, path, own)[1]:
             await asyncio.sleep(POLL_MIN_S)  # The runtime may still be writing the last line.
             if os.fstat(reader.fd).st_size > reader.offset:
                 return reader
-            with contextlib.suppress(FileNotFoundError):  # It was just compressed.
-                return _Reader(await asyncio.to_thread(rotated_logs.open_log, successor), number)
+            if following := await _open_next(reader, path):
+                return following
+            continue
         if not alive:
             return None
         await asyncio.sleep(pause_s)
         waited_s += pause_s
         pause_s = min(POLL_MAX_S, pause_s * 1.5)
+
+
+async def _open_next(reader: _Reader, path: str) -> _Reader | None:
+    """Open the file after a reader's own, or return None if that was just renamed, compressed or deleted."""
+    own = reader.number or rotated_logs.rotation_number(reader.fd, path)
+    number, successor = rotated_logs.find_next_log(reader.fd, path, own)
+    try:
+        # The current file is opened without yielding, so that the rotator cannot rename it in between.
+        fd = await asyncio.to_thread(rotated_logs.open_log, successor) if number else rotated_logs.open_log(successor)
+    except FileNotFoundError:
+        return None
+    return _Reader(fd, number, follows_loss=number > own + 1)

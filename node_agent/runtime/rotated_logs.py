@@ -48,6 +48,8 @@ def compress_rotated_logs(log_path: str) -> None:
             gzip.open(packed, "wb") as target,
         ):
             shutil.copyfileobj(source, target)
+        written = os.stat(path)  # A reader that resumes chooses its first file by this time.
+        os.utime(path + COMPRESSED_SUFFIX, ns=(written.st_atime_ns, written.st_mtime_ns))
         os.unlink(path)
 
 

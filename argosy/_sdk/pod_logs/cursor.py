@@ -3,18 +3,22 @@
 The API has no offsets, and rounds `sinceTime` down to a second. Timestamps alone are no position either: some
 runtimes give many lines the same one, and containerd can write stdout and stderr out of order. A log only grows,
 however, so a new request starts a little earlier and skips everything up to the last line that was delivered.
+
+Lines can also be lost within a response. Argosy's kubelet says so, but Kubernetes' skips files in silence.
+A reader that lags therefore samples the newest file, and the cursor notices a sampled line that never arrives.
 """
 
 import re
 from typing import Final, NamedTuple
 
 from argosy._kube.objects import times
-from argosy._sdk.pod_logs.lines import LineSplitter
+from argosy._sdk.pod_logs.lines import LOSS_NOTICE, LineSplitter
 
 NS_PER_S: Final = 1_000_000_000
 REMEMBERED_LINES: Final = 1024
 MAX_REMEMBERED_LINES: Final = 1 << 17
 """Lines with one timestamp are remembered together, up to this many different ones."""
+MAX_SAMPLES: Final = 1024
 _TIMESTAMP: Final = re.compile(rb"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)) ")
 _FRACTION: Final = re.compile(r"\.(\d+)")
 
@@ -28,6 +32,10 @@ class Entry(NamedTuple):
     """The bytes as they arrived."""
     text_start: int
     """The offset in `data` after the timestamp, or 0 if it has none."""
+
+
+GAP: Final = Entry(b"", b"", 0)
+"""Stands among the entries for lines that were rotated away."""
 
 
 class PositionLost(Exception):
@@ -63,6 +71,9 @@ class LogCursor:
         self._counts: dict[int, int] = {}
         """How often each recent line was delivered, by its hash, which includes its timestamp."""
         self._older_counts: dict[int, int] = {}
+        self.samples_ns: list[int] = []
+        """The times of lines that are known to exist and have not been delivered, in order."""
+        self._is_after_gap = False
         self.begin()
 
     @property
@@ -97,7 +108,15 @@ class LogCursor:
 
     def skip_gap(self) -> None:
         """Give up the lost position, and continue with the first later line."""
-        self.not_before_ns, self._last = self.end_ns, None
+        self.not_before_ns, self._last, self._is_after_gap = self.end_ns, None, True
+
+    def add_sample(self, head: bytes) -> None:
+        """Expect a line from the start of the log's newest file, unless the reader is already past it."""
+        # A file can begin with the rest of a long line, whose time a reader of both files never sees.
+        times_ns = filter(None, map(first_time_ns, head.split(b"\n", 2)[:2]))
+        sample_ns = max(times_ns, default=0)
+        if sample_ns >= self.end_ns and sample_ns > max(self.samples_ns, default=0):
+            self.samples_ns = [*self.samples_ns[-MAX_SAMPLES:], sample_ns]
 
     def feed(self, chunk: bytes) -> list[Entry]:
         """Return the new lines that a chunk completes. Raises PositionLost."""
@@ -133,6 +152,10 @@ class LogCursor:
         entries = []
         for line in lines:
             found = _TIMESTAMP.match(line) if self._is_line_start else None
+            if not found and self._is_line_start and line == LOSS_NOTICE:
+                if not self._repeats_left:  # Otherwise seeking shows whether the lines had been delivered.
+                    entries += self._mark_gap()
+                continue
             self._is_line_start = line.endswith(b"\n")
             if found:
                 self._read_timestamp = found[1]
@@ -141,9 +164,23 @@ class LogCursor:
             if self._repeats_left:
                 self._seek(key, timestamp)
             elif self._last is not None or self._is_recent_enough(timestamp):
+                if self.samples_ns and timestamp and self._has_skipped_sample(parse_ns(timestamp)):
+                    entries += self._mark_gap()
+                self._is_after_gap = False
                 self._remember(key, timestamp)
                 entries.append(Entry(timestamp, line, found.end() if found else 0))
         return entries
+
+    def _mark_gap(self) -> list[Entry]:
+        is_reported, self._is_after_gap = self._is_after_gap, True
+        return [] if is_reported else [GAP]
+
+    def _has_skipped_sample(self, line_ns: int) -> bool:
+        """Forget the samples that a line confirms or has passed, and return whether it has passed one."""
+        # Lines can be slightly out of order, whereas rotations are seconds apart.
+        passed = [each for each in self.samples_ns if each < line_ns - NS_PER_S]
+        self.samples_ns = [each for each in self.samples_ns[len(passed) :] if each != line_ns]
+        return bool(passed)
 
     def _seek(self, key: int, timestamp: bytes) -> None:
         if key == self._last:

@@ -7,6 +7,8 @@ from typing import Final
 
 MAX_LINE_BYTES: Final = 1 << 20
 """Log lines longer than this are split."""
+LOSS_NOTICE: Final = b"[log lines are missing: the kubelet rotated them away before they were read]\n"
+"""What Argosy's kubelet sends in place of deleted files. It never has a timestamp, so no container can imitate it."""
 _MAX_CONTINUATION_BYTES: Final = 3
 
 

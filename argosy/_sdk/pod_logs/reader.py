@@ -6,6 +6,7 @@ complete when the pod's status says that the run is over, and a later request fi
 
 import asyncio
 import contextlib
+import itertools
 import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -17,7 +18,7 @@ from argosy._kube.objects.types import JsonObject
 from argosy._sdk import retries
 from argosy._sdk.pod_logs import containers
 from argosy._sdk.pod_logs.containers import Run
-from argosy._sdk.pod_logs.cursor import NS_PER_S, Entry, LogCursor, PositionLost, first_time_ns, parse_ns
+from argosy._sdk.pod_logs.cursor import GAP, NS_PER_S, Entry, LogCursor, PositionLost, first_time_ns, parse_ns
 from argosy._sdk.pod_logs.pod_state import PodState, request_log
 
 FIRST_DELAY_S: Final = 1.0
@@ -27,6 +28,13 @@ STALL_S: Final = 15.0
 """How long a response may be silent although its container has exited. A lost node never ends its responses."""
 STATUS_LAG_S: Final = 3.0
 MAX_TAIL_LINES: Final = 32
+SAMPLE_INTERVAL_S: Final = 2.0
+"""How often a reader that may lag samples the newest file. A kubelet rotates every 10 s, and at most every 3 s."""
+BUSY_BYTES: Final = 256 << 10
+"""A reader may lag if it receives this much within that interval."""
+SAMPLE_BYTES: Final = 64 << 10
+ROTATED: Final = "the log was rotated before they were read"
+EPOCH: Final = "1970-01-01T00:00:01Z"
 _TIMESTAMP_BYTES: Final = 64
 
 
@@ -80,25 +88,37 @@ class RunReader:
         self._backoff = retries.Backoff(MAX_DELAY_S, FIRST_DELAY_S)
         self._outage = retries.Outage(pod.client.patience_s)
         self._waiting_since_s = math.inf
+        self._received_bytes = 0
 
     async def read(self) -> None:
         """Deliver the log until it is complete. Raises ApiError if it cannot be read for too long."""
         while (run := self._find_run()) is not None:
             try:
                 if await self._attempt(run):
-                    return
+                    break
                 self._outage.end()
                 is_urgent = self._is_over(self._find_run())
             except errors.ApiError as error:
                 if self._is_caught_up and run.is_over and error.code in (400, 404):
-                    return
+                    break
                 self._check_retry(error, run)
                 is_urgent = False
             if not is_urgent:
                 await self._pod.wait_for_change(self._backoff.next_delay_s())
-        if not self._is_caught_up:
+        if run is None and not self._is_caught_up:
             cause = "the pod was deleted" if self._pod.is_gone else "the container was replaced"
             await self._output.gap(f"{cause} before its log was read to the end")
+        else:
+            await self._check_samples(run)
+
+    async def _check_samples(self, run: Run | None) -> None:
+        """Report a gap if the log has ended without a line that it is known to have had."""
+        samples_ns = self.cursor.samples_ns
+        if self._may_restart:  # A sample can be from the next run.
+            end_ns = parse_ns(run.state["finishedAt"]) if run and run.state.get("finishedAt") else 0
+            samples_ns = [each for each in samples_ns if each < end_ns]
+        if samples_ns:
+            await self._output.gap("the log was rotated before its last lines were read")
 
     def _find_run(self) -> Run | None:
         """Return this reader's run, or None if no request can reach it any more."""
@@ -135,7 +155,8 @@ class RunReader:
         if is_over and self._is_caught_up and await self._is_at_end(previous):
             return True
         try:
-            count = await background.run_with_helper(self._stream(run, previous, is_over), self._fail_if_stalled())
+            helpers = self._fail_if_stalled() if is_over else self._supervise(previous)
+            count = await background.run_with_helper(self._stream(run, previous, is_over), helpers)
         except _OtherRun:
             return False
         except PositionLost:
@@ -150,7 +171,7 @@ class RunReader:
         if count or earlier_rest != self.cursor.rest:
             return False
         if entries := self.cursor.flush():
-            await self._output.lines(entries)
+            await self._deliver(entries)
         return True
 
     async def _stream(self, run: Run, previous: bool, is_over: bool) -> int:
@@ -165,18 +186,26 @@ class RunReader:
                 if is_unidentified:
                     await self._check_identity(run, previous, chunk)
                 is_unidentified = False
+                self._received_bytes += len(chunk)
                 if entries := self.cursor.feed(chunk):
                     count += len(entries)
                     self._tail_lines = None
                     self._outage.end()
                     self._backoff.reset()
                     self._waiting_since_s = math.inf  # A slow caller is not a silent server.
-                    await self._output.lines(entries)
+                    await self._deliver(entries)
                 self._waiting_since_s = self._now_s()
         if is_unidentified:
             await self._check_identity(run, previous, b"")
         self._tail_lines = None
         return count
+
+    async def _deliver(self, entries: list[Entry]) -> None:
+        for is_gap, group in itertools.groupby(entries, lambda entry: entry is GAP):
+            if is_gap:
+                await self._output.gap(ROTATED)
+            else:
+                await self._output.lines(list(group))
 
     def _start_options(self) -> dict[str, Any]:
         options: dict[str, Any] = {} if self._tail_lines is None else {"tailLines": self._tail_lines}
@@ -184,6 +213,8 @@ class RunReader:
             options["sinceTime"] = since_time
         elif self._since_at_s is not None:  # The node's clock may differ from this machine's.
             options["sinceSeconds"] = max(1, round(self._now_s() - self._since_at_s))
+        elif not options:  # With a time, Argosy's kubelet also reads the rotated files, and reports deleted ones.
+            options["sinceTime"] = EPOCH
         return options
 
     def _options(self, previous: bool, **more: Any) -> dict[str, Any]:
@@ -255,6 +286,19 @@ class RunReader:
             await self._output.gap(f"the log was rotated after the line of {self.cursor.timestamp.decode()}")
             self.cursor.skip_gap()
         return False
+
+    async def _supervise(self, previous: bool) -> None:
+        await background.run_with_helper(self._fail_if_stalled(), self._keep_sampling(previous))
+
+    async def _keep_sampling(self, previous: bool) -> None:
+        """Show the cursor the start of the newest file, for as long as the response may be behind that file."""
+        while True:
+            self._received_bytes = 0
+            await asyncio.sleep(SAMPLE_INTERVAL_S)
+            is_held_up = self._waiting_since_s == math.inf
+            if self.cursor.has_position and (is_held_up or self._received_bytes >= BUSY_BYTES):
+                with contextlib.suppress(errors.ApiError):  # The response itself will show an outage.
+                    self.cursor.add_sample(await self._fetch(previous, limitBytes=SAMPLE_BYTES))
 
     async def _fail_if_stalled(self) -> None:
         while not self._is_over(self._find_run()):

@@ -12,9 +12,9 @@ from argosy._base.pb import api_pb2 as pb
 from argosy._kube.objects import errors, meta
 from argosy._sdk.caller import RequestSender
 from argosy._sdk.pod_logs import containers
-from argosy._sdk.pod_logs.cursor import Entry, LogCursor, parse_ns
+from argosy._sdk.pod_logs.cursor import GAP, Entry, LogCursor, parse_ns
 from argosy._sdk.pod_logs.pod_state import PodState, PolledPodState, request_log
-from argosy._sdk.pod_logs.reader import Output, RunReader, Start
+from argosy._sdk.pod_logs.reader import ROTATED, Output, RunReader, Start
 from argosy._sdk.pod_logs.relay import Emit, relay
 from argosy._sdk.process import find_default_container, resolve_ambiguity
 
@@ -91,7 +91,10 @@ async def _read_once(client: RequestSender, target: pb.Target, query: LogQuery) 
         options["limitBytes"] = query.limit_bytes
     async with contextlib.aclosing(_request_with_default(client, target, options)) as chunks:
         async for chunk in chunks:
-            if data := chunk if cursor is None else _join(cursor.feed(chunk), query):
+            entries = [] if cursor is None else cursor.feed(chunk)
+            if GAP in entries:
+                client.warn([f"lines of the log of {target.name} are missing, because they were rotated away"])
+            if data := chunk if cursor is None else _join(entries, query):
                 yield data
     if cursor is not None and cursor.server_error:
         raise errors.bad_request(cursor.server_error)
@@ -127,12 +130,21 @@ async def _follow(pod: PodState, query: LogQuery, emit: Emit[bytes]) -> None:
         start = Start(start.not_before_ns)  # All that it will write is new.
         await pod.wait_for_change()
 
-    async def raise_gap(reason: str) -> None:
+    has_lines = False
+
+    async def deliver(entries: list[Entry]) -> None:
+        nonlocal has_lines
+        has_lines = True
+        await emit(_join(entries, query))
+
+    async def report_gap(reason: str) -> None:
         message = f"lines of the log of {pod.name}/{container} may be missing: {reason}"
-        raise errors.status_error(410, "LogLinesLost", message)
+        if has_lines or reason != ROTATED:
+            raise errors.status_error(410, "LogLinesLost", message)
+        pod.client.warn([message])  # An old pod has long lost its first lines, and must still be readable.
 
     number = max(runs) if start is query.start else min(runs)
-    await RunReader(pod, container, number, start, Output(lambda found: emit(_join(found, query)), raise_gap)).read()
+    await RunReader(pod, container, number, start, Output(deliver, report_gap)).read()
 
 
 def _choose_container(pod: PodState, wanted: str) -> str:

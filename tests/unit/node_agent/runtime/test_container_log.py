@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy._kube.objects.times import parse_rfc3339
+from argosy._sdk.pod_logs.lines import LOSS_NOTICE
 from argosy.node_agent.runtime import rotated_logs
 from argosy.node_agent.runtime.container_log import (
     InvalidLogOptions,
@@ -164,7 +165,7 @@ async def test_follow_through_rotation_until_the_container_ends(*, tmp_path: Pat
     assert b"".join(got).endswith(b"end\n")
 
 
-@pytest.mark.parametrize("dropped", [0, 1])
+@pytest.mark.parametrize("dropped", [0, 1, 2])
 @scene(real_time)
 async def test_a_reader_that_lags_passes_through_every_rotated_file(*, tmp_path: Path, dropped: int) -> None:
     """This holds whether or not the files are compressed, and even if the file being read was deleted."""
@@ -187,7 +188,24 @@ async def test_a_reader_that_lags_passes_through_every_rotated_file(*, tmp_path:
             for number in range(1, 1 + dropped):
                 (tmp_path / f"0.log.{number}.gz").unlink()
             alive = False
-    assert b"".join(got) == b"one\nafter 1\nafter 2\nafter 3\n"
+    assert b"".join(got) == b"one\n" + (LOSS_NOTICE if dropped == 2 else b"after 1\n") + b"after 2\nafter 3\n"
+
+
+@pytest.mark.parametrize(
+    ("query", "expected"),
+    [
+        ({"sinceTime": ["2026-11-23T12:00:00Z"], "timestamps": ["1"]}, ["read]", "2", "3", "4"]),
+        ({"sinceTime": ["2026-11-23T12:00:03Z"], "timestamps": ["1"]}, ["3", "4"]),
+        ({"timestamps": ["1"]}, ["4"]),
+    ],
+)
+def test_only_a_reader_that_resumes_gets_rotated_files(tmp_path: Path, query: dict, expected: list[str]) -> None:
+    for second, name in ((2, "0.log.2"), (3, "0.log.3"), (4, "0.log")):
+        (tmp_path / name).write_text(cri_log_line(second, str(second)))
+        os.utime(tmp_path / name, (NOW - 10 + second,) * 2)
+    rotated_logs.compress_rotated_logs(str(tmp_path / "0.log"))
+    text = read(tmp_path / "0.log", parse_options(query, NOW))
+    assert [line.split()[-1] for line in text.splitlines()] == expected
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ and a response ends cleanly when the kubelet dies.
 """
 
 import asyncio
+import re
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 
@@ -16,6 +17,7 @@ from argosy._base.pb import api_pb2 as pb
 from argosy._faults.simulation.core import virtual
 from argosy._kube.objects import errors, meta, times
 from argosy._sdk.caller import SERVICE, STATUS_KEY
+from argosy._sdk.pod_logs.lines import LOSS_NOTICE
 from argosy._wire.memory import MemoryNetwork
 from argosy._wire.rpc import Call, Code, Methods, RpcError
 from tests.support.memory_api import MemoryApi
@@ -35,6 +37,8 @@ class FakeRun:
     started_at: str
     lines: list[tuple[str, bytes]] = field(default_factory=list)
     rotated_count: int = 0
+    skipped: range = range(0)
+    """The lines that a followed response leaves out, as Kubernetes' kubelet does with files that it has missed."""
     exit_code: int | None = None
     reason: str = ""
 
@@ -143,8 +147,11 @@ class FakeCluster:
         left = min(options.get("limitBytes", 1 << 40), self.cuts.pop(0) if self.cuts else 1 << 40)
         while left and self.is_kubelet_up:
             if not self.is_kubelet_frozen:
-                recent = [each for each in run.lines[index:] if each[0][:19] >= options.get("sinceTime", "")[:19]]
-                data = b"".join((f"{at} ".encode() * options["timestamps"]) + text for at, text in recent)[:left]
+                skipped = run.skipped if options.get("follow") else ()
+                unread = [each for number, each in enumerate(run.lines[index:], index) if number not in skipped]
+                recent = [each for each in unread if each[0][:19] >= options.get("sinceTime", "")[:19]]
+                data = b"".join((f"{at} ".encode() * options["timestamps"]) + text for at, text in recent)
+                data = re.sub(rb"\S+ (?=%s)" % re.escape(LOSS_NOTICE), b"", data)[:left]
                 index, left = len(run.lines), left - len(data)
                 is_last = not options.get("follow") or run.exit_code is not None
                 size = max(CHUNK_BYTES, len(data) // 20)

@@ -6,8 +6,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from argosy import ApiError
-from argosy._sdk.pod_logs.lines import MAX_LINE_BYTES, LineSplitter
+from argosy import ApiError, ApiWarning
+from argosy._sdk.pod_logs.lines import LOSS_NOTICE, MAX_LINE_BYTES, LineSplitter
 from tests.support.scene import scene
 from tests.unit.argosy._sdk.pod_logs.cluster import EPOCH_S, FakeCluster, FakeRun, collect, fake_cluster, timestamp
 
@@ -237,3 +237,42 @@ async def test_a_container_that_was_replaced_before_it_started_is_no_gap(cluster
     status = {"phase": "Succeeded", "containerStatuses": [{"name": "main", "restartCount": 1, "state": run.state()}]}
     cluster.api.change("pods", "default/p", {"status": status})
     assert [line.text async for line in cluster.client.pods.follow_logs("p")] == ["a"]
+
+
+@pytest.mark.parametrize(
+    ("skipped", "expected"), [(range(0), ["b", "c"]), (range(50, 51), ["gap", "c"]), (range(50, 52), ["gap"])]
+)
+@scene(fake_cluster)
+async def test_a_slow_reader_notices_a_file_that_the_kubelet_skips_in_silence(
+    cluster: FakeCluster, *, skipped: range, expected: list[str]
+) -> None:
+    cluster.add_pod("p")
+    run = cluster.start("p")
+    run.write(*map(str, range(50)))
+    run.skipped = skipped
+    lines = cluster.client.pods.follow_logs("p")
+    await anext(lines)
+    for text in "bc":
+        await asyncio.sleep(10)
+        run.rotated_count = len(run.lines)
+        run.write(text)
+    await asyncio.sleep(10)
+    run.rotated_count += len(skipped) == 2
+    cluster.finish("p")
+    assert ["gap" if line.is_gap else line.text async for line in lines][49:] == expected
+
+
+@scene(fake_cluster)
+async def test_the_kubelets_notice_is_a_gap_and_only_a_warning_at_the_start(cluster: FakeCluster) -> None:
+    cluster.add_pod("p")
+    notice = LOSS_NOTICE.decode().strip()
+    cluster.start("p").write(notice, "a", notice, "b")
+    cluster.finish("p")
+    lines = ["gap" if line.is_gap else line.text async for line in cluster.client.pods.follow_logs("p")]
+    assert lines == ["gap", "a", "gap", "b"]
+    cluster.client.reports_warnings = True
+    texts = cluster.client.pods.logs("p", follow=True)
+    with pytest.warns(ApiWarning, match="rotated"):
+        assert await anext(texts) == "a"
+    with pytest.raises(ApiError, match="rotated"):
+        await anext(texts)
