@@ -324,7 +324,7 @@ class Resource:
 
         - `condition`, such as `Ready` or `Ready=False`, or a list of which any one is enough. A condition from an
           older generation does not count.
-        - `until`, a function that takes the object and returns true when it is as wanted.
+        - `until`, a function that takes the object and returns true when it is as wanted. It may be async.
         - `deleted=True`, which also accepts a replacement with the same name. The result is the last known state, or
           `{}`.
 

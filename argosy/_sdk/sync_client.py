@@ -8,6 +8,7 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
+from argosy._base.callbacks import require_plain
 from argosy._sdk.blocking.loop_thread import LoopThread
 from argosy._sdk.blocking.sync_handles import (
     Blocking,
@@ -55,7 +56,7 @@ class SyncClient(Blocking, BuiltinResources[SyncResource]):
         """Wrap the client that `connect` returns. It is called in the event loop that will run the client."""
 
         async def create() -> Client:
-            return connect()
+            return require_plain(connect, "connect")()
 
         loop = LoopThread()
         try:

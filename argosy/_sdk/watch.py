@@ -10,6 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from argosy._base import callbacks
 from argosy._kube.objects import conditions, errors, field_selectors, meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk import retries
@@ -223,13 +224,13 @@ class _RecordingObject(dict[str, Any]):
         return super().get(key, default)
 
 
-def _is_reached(obj: JsonObject, target: WaitTarget, subject: str) -> bool:
+async def _is_reached(obj: JsonObject, target: WaitTarget, subject: str) -> bool:
     """Return whether an object is in the target state. Raises ApiError 409 if it never will be."""
     assert target.predicate is not None
     if not has_final_status(obj):
-        return bool(target.predicate(obj))
+        return bool(await callbacks.call(target.predicate, obj))
     recording = _RecordingObject(obj)
-    if target.predicate(recording):
+    if await callbacks.call(target.predicate, recording):
         return True
     is_hopeless = all(is_condition_unreachable(obj, each) for each in target.conditions)
     if is_hopeless and (target.conditions or recording.read == {"status"}):
@@ -289,7 +290,7 @@ async def wait_for_object(
                     last = {}
                 else:
                     last = event.object
-                    if target.predicate is not None and _is_reached(last, target, subject):
+                    if target.predicate is not None and await _is_reached(last, target, subject):
                         return last
     except TimeoutError:
         pass

@@ -7,6 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any
 
+from argosy._base.callbacks import require_plain
 from argosy._base.errors import UserError, describe_error
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
@@ -229,15 +230,16 @@ class BaseCluster(ABC):
         with `get` changes.
 
         After `timeout_s`, raises `WaitTimeout` with the description `what`, the last result, and a diagnosis like
-        that of `argosy why`.
+        that of `argosy why`. Raises TypeError if `check` is async; use `ask` within it to await something.
         """
+        attempt = require_plain(check, "check")
         began = self._clock.monotonic()
         while True:
             self._check_queries = {}
             attempt_started_s = self._clock.monotonic()
             problem: object
             try:
-                value = check()
+                value = attempt()
                 if value == equals if equals is not _ANY else value:
                     self._check_pod_wait((check, equals, what), None)
                     return value

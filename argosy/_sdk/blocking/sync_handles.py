@@ -2,10 +2,10 @@
 
 import contextlib
 import functools
-import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Concatenate, cast
 
+from argosy._base.callbacks import require_plain
 from argosy._base.signatures import read_signature
 from argosy._kube.objects import errors
 from argosy._sdk import server_warnings
@@ -102,9 +102,7 @@ def reporting[**P, T](
     def call(self: Blocking, /, *args: P.args, **kwargs: P.kwargs) -> T:
         bound = signature.bind(self._wrapped, *args, **kwargs)
         bound.apply_defaults()
-        on_line = bound.arguments.pop("on_line")
-        if inspect.iscoroutinefunction(on_line):
-            raise TypeError("the sync client cannot await on_line; pass a plain function")
+        on_line = require_plain(bound.arguments.pop("on_line"), "on_line")
         # Closing the stream waits until the Job is deleted, also after Ctrl-C.
         with contextlib.closing(SyncStream[Any](self._loop, progress(**bound.arguments), _alone)) as items:
             for item in items:

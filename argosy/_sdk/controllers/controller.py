@@ -20,7 +20,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import ClassVar, NamedTuple
 
-from argosy._base import logs
+from argosy._base import callbacks, logs
 from argosy._base.host import Host
 from argosy._base.tasks import background
 from argosy._kube.objects import meta
@@ -234,16 +234,16 @@ async def _run_endless_loop(loop: Loop) -> None:
 async def run_controllers[C](
     context: Context[C],
     kinds: Sequence[type[Controller[C]]],
-    started: Callable[[list[Controller[C]]], None] = lambda _controllers: None,
+    started: Callable[[list[Controller[C]]], object] = lambda _controllers: None,
 ) -> None:
     """Run one instance of each controller class in `kinds`, until cancelled or until a controller crashes.
 
     An exception in `reconcile` only causes a retry. The controllers share the context's informers. Under leader
     election, create a new `Context` for each term, so that no cached state survives from the previous one. `started`
-    is called with the new instances before they run.
+    is called with the new instances before they run, and may be async.
     """
     controllers = [kind(context) for kind in kinds]
-    started(controllers)
+    await callbacks.call(started, controllers)
     loop = asyncio.get_running_loop()
     tasks = [loop.create_task(_run_logging_crash(each), name=each.name) for each in controllers]
     tasks += [background.spawn(recorder.run(), "events") for recorder in context.recorders]

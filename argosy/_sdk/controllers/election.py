@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy._base import logs
+from argosy._base.callbacks import require_plain
 from argosy._base.host import Host
 from argosy._base.tasks import background
 from argosy._kube.objects import errors, meta
@@ -67,7 +68,7 @@ class LeaderElector:
         leader is replaced after only three missed renewals. The old leader may still be running then, so pass
         `is_gone` only for work that tolerates two leaders for a moment.
         """
-        self._is_gone = is_gone
+        self._is_gone = require_plain(is_gone, "is_gone")
         self._leases = client.leases
         self._access = AccessTracker(client, "leases.coordination.k8s.io")
         self._host = host

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 
 from argosy._base import logs
+from argosy._base.callbacks import require_plain
 from argosy._base.host import Host
 from argosy._base.tasks import background
 from argosy._base.tasks.slices import SLICE_ITEMS, consume_in_slices
@@ -105,6 +106,10 @@ class Handler:
     deleted: Callable[[JsonObject], None] | None = None
     """Called with the last known state of the object."""
 
+    def __post_init__(self) -> None:
+        for name in ("added", "updated", "deleted"):
+            object.__setattr__(self, name, require_plain(getattr(self, name), name))
+
 
 class Informer:
     """A local cache of one resource, kept current by list and watch while `run` is running.
@@ -137,7 +142,7 @@ class Informer:
         self._namespace = namespace
         self._labels = label_selector(labels)
         self._fields = field_selector(fields)
-        self._transform = transform
+        self._transform = require_plain(transform, "transform")
         self._consistent = consistent
         self._access = AccessTracker(
             getattr(source, "client", None), f"{source.plural}.{getattr(source, 'group', '')}".rstrip(".")
@@ -157,7 +162,7 @@ class Informer:
 
     def add_index(self, name: str, function: IndexFunction) -> None:
         """Register an index. `function` returns the values under which `by_index` finds an object."""
-        self._cache.add_index(name, function)
+        self._cache.add_index(name, require_plain(function, "function"))
 
     def add_handler(
         self,
@@ -178,7 +183,7 @@ class Informer:
 
         Handlers miss changes that cancel out before such a list, as when an object is created and deleted.
         """
-        self._on_relist.append(callback)
+        self._on_relist.append(require_plain(callback, "callback"))
 
     def remove_handler(self, handler: Handler) -> None:
         """Unregister a handler that `add_handler` returned."""

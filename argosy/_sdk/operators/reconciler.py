@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, cast, overload
 import orjson
 
 from argosy._base import logs
+from argosy._base.callbacks import is_async
 from argosy._base.errors import describe_error
 from argosy._base.host import Clock
 from argosy._base.well_known import MANAGED_BY_LABEL
@@ -26,7 +27,7 @@ from argosy._sdk.custom_resources import CustomResource
 from argosy._sdk.operators import field_ownership, status
 from argosy._sdk.operators.caches import Cached, ReconcilerCaches
 from argosy._sdk.operators.resource_types import AnyObject, ResourceLike, as_dict, metadata_of
-from argosy._sdk.operators.user_code import UserCode, is_async
+from argosy._sdk.operators.user_code import UserCode
 from argosy._sdk.operators.watches import EventFilter, Watch, declared
 
 if TYPE_CHECKING:

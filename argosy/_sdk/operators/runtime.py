@@ -19,6 +19,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy._base import logs
+from argosy._base.callbacks import is_async
 from argosy._base.errors import UserError
 from argosy._base.host import Host
 from argosy._base.signatures import read_signature
@@ -35,7 +36,7 @@ from argosy._sdk.operators.declaration import Declaration
 from argosy._sdk.operators.options import OperatorOptions
 from argosy._sdk.operators.resource_types import ResourceType, resolve
 from argosy._sdk.operators.term import Term, Unsaved
-from argosy._sdk.operators.user_code import UserCode, is_async
+from argosy._sdk.operators.user_code import UserCode
 from argosy._sdk.operators.watchdog import Watchdog
 from argosy._sdk.operators.watches import Watch
 from argosy._sdk.operators.webhooks import configurations, leftovers

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from argosy._base import logs
+from argosy._base.callbacks import require_plain
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.operators.caches import Cached, ReconcilerCaches
@@ -26,7 +27,7 @@ def passes_filter(cached: Cached, old: JsonObject, new: JsonObject) -> bool:
     except ValueError:
         return True
     try:
-        return bool(event_filter(*versions))
+        return bool(require_plain(event_filter, "event_filter")(*versions))
     except Exception:
         log.exception("an `event_filter` failed", resource=cached.type, key=meta.key(new))
         return True

@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, Final
 
+from argosy._base import callbacks
+from argosy._base.callbacks import is_async
 from argosy._kube.objects import errors
 from argosy._sdk.client import Client
 from argosy._sdk.operators import threads
@@ -29,17 +31,10 @@ _bound: contextvars.ContextVar[UserCode | None] = contextvars.ContextVar("user_c
 _client: contextvars.ContextVar[Callable[[], Any]] = contextvars.ContextVar("client")
 
 
-def is_async(function: Callable[..., Any]) -> bool:
-    """Return whether a callable is an `async def`, or a decorated one."""
-    if inspect.iscoroutinefunction(function):
-        return True
-    return any(map(inspect.iscoroutinefunction, (inspect.unwrap(function), type(function).__call__)))
-
-
 async def call(function: Callable[..., Any], *args: Any) -> Any:
     """Call a user's function through the bound `UserCode`, or directly if there is none."""
     bound = _bound.get()
-    return await (_call_here(function, *args) if bound is None else bound.call(function, *args))
+    return await (callbacks.call(function, *args) if bound is None else bound.call(function, *args))
 
 
 def current_client() -> Any:
@@ -99,7 +94,7 @@ class UserCode:
                 self._avoid_home_until_s = self._loop.time() + AVOID_BLOCKED_S
         token = _client.set(lambda: self.client)
         try:
-            return await _call_here(function, *args)
+            return await callbacks.call(function, *args)
         finally:
             _client.reset(token)
 
@@ -110,7 +105,7 @@ class UserCode:
         """
         if asyncio._get_running_loop() is not self._loop:
             self._check_usable()
-            return asyncio.run_coroutine_threadsafe(_call_here(function, *args, **named), self._loop).result()
+            return asyncio.run_coroutine_threadsafe(callbacks.call(function, *args, **named), self._loop).result()
         if is_async(function) and _client.get(None) == self.sync_client:
             self._check_usable()
         return function(*args, **named)
@@ -141,11 +136,6 @@ class UserCode:
             self._pool.shutdown(wait=False, cancel_futures=True)
         if self._sync_client is not None:
             self._sync_client.close()
-
-
-async def _call_here(function: Callable[..., Any], /, *args: Any, **named: Any) -> Any:
-    result = function(*args, **named)
-    return await result if inspect.isawaitable(result) else result
 
 
 def _call_plain(function: Callable[..., Any], *args: Any) -> Any:

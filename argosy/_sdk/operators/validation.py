@@ -1,14 +1,15 @@
 """Finds mistakes in a Reconciler class when it is declared, so that they are reported before anything runs."""
 
+import inspect
 import math
 from typing import Any
 
+from argosy._base.callbacks import is_async
 from argosy._base.signatures import read_signature
 from argosy._kube.objects import names, selectors
 from argosy._kube.objects.errors import ApiError
 from argosy._sdk.operators.reconciler import Reconciler, all_watches
 from argosy._sdk.operators.resource_types import resolve
-from argosy._sdk.operators.user_code import is_async
 from argosy._sdk.operators.watches import Watch
 
 
@@ -52,6 +53,9 @@ def _check_attributes(reconciler: type[Reconciler[Any]]) -> None:
 def _check_watch(watch: Watch) -> None:
     resolve(watch.resource)
     selectors.parse(watch.labels)
+    for name, function in (("references", watch.references), ("keys", watch.keys)):
+        if function is not None and (is_async(function) or inspect.isasyncgenfunction(function)):
+            raise ValueError(f"the `{name}` function of a Watch cannot be async")
     if watch.keys is not None and len(read_signature(watch.keys).parameters) < 2:
         raise ValueError("the `keys` function of a Watch takes the reconciler and the changed object")
     if watch.event_filter is not None:

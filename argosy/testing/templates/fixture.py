@@ -19,6 +19,7 @@ from typing import Any, Final
 import pytest
 
 from argosy._base import optional_dependencies, well_known
+from argosy._base.callbacks import is_async, require_plain
 from argosy._base.errors import describe_error
 from argosy._base.host import RealClock
 from argosy._base.signatures import read_signature
@@ -75,7 +76,7 @@ def cluster_template(
     paths = tuple(os.fspath(path) for path in ([files] if isinstance(files, str | os.PathLike) else files))
 
     def decorate(function: Callable[..., object]) -> Any:
-        if inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function):
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function) or is_async(function):
             raise TypeError(f"{function.__name__} must neither yield nor be async, because it only sets a cluster up")
         recipe = _Recipe(function, paths, tuple(flags), api_only, allow_running_jobs, files_are_complete)
         _, *names = read_signature(function).parameters
@@ -314,7 +315,7 @@ class _Builder:
         recorder = reads.Recorder(self._config.rootpath, self._temporary_dir, [original.kubeconfig.parent, *declared])
         recorder.note_command(["argosy", "up", *self.plan.flags], Path.cwd())
         with recorder.recording():
-            self._recipe.set_up(original, **given)
+            require_plain(self._recipe.set_up, "set_up")(original, **given)
         if not original.api_only:
             for pulled in tags.list_pulled(original):
                 recorder.note_pulled(pulled)
