@@ -40,8 +40,11 @@ class HostPathVolume:
 
 
 def ensure_host_path(path: str, type_: str) -> str:
-    """Create the path if its type requires, then check it. Return an error message or "". May raise OSError."""
-    if type_ in ("", "DirectoryOrCreate") and not os.path.lexists(path):
+    """Create the path if its type requires, then check it. Return an error message or "". May raise OSError.
+
+    As upstream, a missing path without a type is left to the container runtime, so a subPath of it fails.
+    """
+    if type_ == "DirectoryOrCreate" and not os.path.lexists(path):
         os.makedirs(path, mode=0o755)
     elif type_ == "FileOrCreate" and not os.path.exists(path):
         os.close(os.open(path, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC, 0o644))

@@ -239,6 +239,8 @@ class NodeVolumes:
             if path and (has_sub_path or entry["name"] in host_paths):
                 try:
                     await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, os.statvfs, path)  # No cache answers statvfs.
+                except FileNotFoundError:
+                    continue  # The runtime creates a missing hostPath, and `mounts` rejects a subPath of one.
                 except OSError as error:
                     step = "prepare subPath for" if has_sub_path else "check the hostPath of"
                     message = f"failed to {step} volumeMount: {describe_error(error)}"

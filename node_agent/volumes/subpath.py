@@ -7,6 +7,7 @@ links, and the open file is bind-mounted (upstream pkg/volume/util/subpath, CVE-
 import contextlib
 import os
 import stat
+from pathlib import PurePosixPath
 
 from argosy._base.files.mounts import is_mount_point
 from argosy._base.files.paths import MAX_SYMLINKS
@@ -30,29 +31,36 @@ class CannotCreate(SubPathError):
 def open_inside(base: str, relative: str, *, create: bool) -> int:
     """Return an O_PATH descriptor for `relative` under `base`, creating missing directories if `create`.
 
-    Symlinks, which ConfigMap volumes consist of, are resolved manually. Raises SubPathError if the path leaves `base`
-    or cannot be opened.
+    Symlinks, which ConfigMap volumes consist of, are resolved manually. As upstream, an absolute one is a path of the
+    node. Raises SubPathError if the path ends outside `base` or cannot be opened.
     """
-    root = os.open(base, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
-    stack = [root]
-    pending = [part for part in relative.split("/") if part not in ("", ".")][::-1]
-    links = 0
+    try:
+        root = os.open(base, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+    except OSError as error:
+        raise SubPathError(f"stat {base}: {os.strerror(error.errno or 0).lower()}") from None
+    stack, pending, links = [root], _split(relative), 0
     try:
         while pending:
             part = pending.pop()
             if part == "..":
                 if len(stack) == 1:
-                    raise SubPathError(f"subPath {relative!r} leads out of the volume")
-                os.close(stack.pop())
+                    pending = _reenter(base, f"{base}/..", pending, relative)
+                else:
+                    os.close(stack.pop())
                 continue
             step = _step(stack[-1], part, relative, root if create else None)
             if stat.S_ISLNK(os.fstat(step).st_mode):
                 target = os.readlink("", dir_fd=step)
                 os.close(step)
                 links += 1
-                if target.startswith("/") or links > MAX_SYMLINKS:
-                    raise SubPathError(f"subPath {relative!r} leads out of the volume")
-                pending.extend([word for word in target.split("/") if word not in ("", ".")][::-1])
+                if links > MAX_SYMLINKS:
+                    raise SubPathError(f"subPath {relative!r}: too many levels of symbolic links")
+                if target.startswith("/"):
+                    pending = _reenter(base, target, pending, relative)
+                    while len(stack) > 1:
+                        os.close(stack.pop())
+                else:
+                    pending += _split(target)
                 continue
             stack.append(step)
         return stack.pop()
@@ -61,6 +69,23 @@ def open_inside(base: str, relative: str, *, create: bool) -> int:
     finally:
         for descriptor in stack:
             os.close(descriptor)
+
+
+def _split(path: str) -> list[str]:
+    """Return a path's components, the last one first."""
+    return [part for part in reversed(path.split("/")) if part not in ("", ".")]
+
+
+def _reenter(base: str, start: str, pending: list[str], relative: str) -> list[str]:
+    """Return the components that lead from `base` to where `pending` leads from the node's path `start`.
+
+    A container can change the links that this reads, so the result is only a proposal. It has no `..`, and the caller
+    opens it from the volume's root without following links. Raises SubPathError if it is outside the volume.
+    """
+    top, end = os.path.realpath(base), PurePosixPath(os.path.realpath(os.path.join(start, *reversed(pending))))
+    if not end.is_relative_to(top):
+        raise SubPathError(f"subPath {relative!r} leads out of the volume")
+    return _split(str(end.relative_to(top)))
 
 
 def _step(folder: int, part: str, relative: str, volume: int | None) -> int:

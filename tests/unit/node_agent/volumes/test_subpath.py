@@ -43,13 +43,50 @@ def test_links_are_followed_only_inside(tmp_path: Path) -> None:
     (base / "back").symlink_to("real/../real")
     (base / "up").symlink_to("../secret")
     (base / "loop").symlink_to("loop")
-    for inside in ("link/file", "back/file", "real/file"):
+    (tmp_path / "alias").symlink_to(base)
+    links = {
+        "real/absolute": base / "real",
+        "aliased": tmp_path / "alias/link",
+        "around": "../v/real",
+        "root": "/",
+        "out": tmp_path / "secret",
+        "sibling": f"{base}2",
+        "through": f"{base}/real/../../secret",
+        "circle": base / "circle",
+    }
+    for name, target in links.items():
+        (base / name).symlink_to(target)
+    (tmp_path / "v2").mkdir()
+    for directory in ("link", "back", "real", "real/absolute", "aliased", "around", f"root{base}/real"):
+        inside = f"{directory}/file"
         descriptor = open_inside(str(base), inside, create=False)
         assert Path(f"/proc/self/fd/{descriptor}").read_text() == "in"
         os.close(descriptor)
-    for outside in ("up", "loop", "../secret", "missing"):
+    with pytest.raises(SubPathError):
+        open_inside(str(base), "missing", create=False)
+    for outside in ("up", "loop", "../secret", "root", "out", "sibling/new", "through", "circle"):
         with pytest.raises(SubPathError):
-            open_inside(str(base), outside, create=False)
+            open_inside(str(base), outside, create=True)
+    assert os.listdir(tmp_path / "v2") == []
+
+
+def test_a_link_that_changes_after_it_was_resolved_does_not_lead_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    base, resolve = tmp_path / "v", os.path.realpath
+    (base / "real").mkdir(parents=True)
+    (base / "link").symlink_to(base / "real")
+
+    def resolve_and_swap(path: str) -> str:
+        found = resolve(path)
+        if found == str(base / "real"):
+            (base / "real").rmdir()
+            (base / "real").symlink_to(tmp_path)
+        return found
+
+    monkeypatch.setattr(os.path, "realpath", resolve_and_swap)
+    with pytest.raises(SubPathError, match="leads out"):
+        open_inside(str(base), "link", create=False)
 
 
 @pytest.mark.root
