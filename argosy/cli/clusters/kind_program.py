@@ -44,11 +44,16 @@ def _log(given: Namespace, message: str) -> None:
         print(message, file=sys.stderr)
 
 
+def _build_environment() -> dict[str, str]:
+    return {**os.environ, user_kubeconfigs.AS_KIND_VARIABLE: "1"}
+
+
 def _run_argosy(given: Namespace, *arguments: str, capture: bool = False, text: str | None = None) -> bytes:
     """Run an Argosy command with `text` as its input. Return its output if `capture` is set. Raises UserError."""
     line = [sys.executable, "-P", "-m", "argosy.cli", *arguments]
     output = subprocess.PIPE if capture or given.quiet else sys.stderr
-    done = subprocess.run(line, input=None if text is None else text.encode(), stdout=output, check=False)
+    data = None if text is None else text.encode()
+    done = subprocess.run(line, input=data, stdout=output, env=_build_environment(), check=False)
     if done.returncode:
         raise UserError(f'`argosy {arguments[0]}` failed for cluster "{given.name}"')
     return done.stdout or b""
@@ -206,9 +211,8 @@ def _get_kubeconfig(given: Namespace) -> None:
 
 def _export_kubeconfig(given: Namespace) -> None:
     config = _build_kubeconfig(given)
-    layout = Layout(given.name)
-    notes = user_kubeconfigs.add_cluster_context(os.environ, layout, config["clusters"][0]["cluster"]["server"])
-    notes += user_kubeconfigs.merge(os.environ, config, user_kubeconfigs.identify(layout))
+    server = config["clusters"][0]["cluster"]["server"]
+    notes = user_kubeconfigs.add_cluster_context(_build_environment(), Layout(given.name), server)
     sys.stderr.writelines(f"{note}\n" for note in notes)
     if getattr(given, "adopt", False):
         _marker(given.name).touch()

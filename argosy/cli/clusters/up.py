@@ -4,6 +4,7 @@ It runs the same control plane and nodes as `argosy server` and `argosy join`, o
 If one of those commands created the cluster, `up` restarts what it set up.
 """
 
+import os
 from typing import TYPE_CHECKING
 
 import typer
@@ -59,7 +60,9 @@ def report_start(options: UpOptions, started: Started, progress: Progress) -> No
 
 
 def _print_next_steps(config: ClusterConfig, elapsed_s: float) -> None:
-    context, which = well_known.context_name(config.name), well_known.cluster_name_flag(config.name)
+    from argosy.deploy.lifecycle.credentials.user_kubeconfigs import choose_context_name
+
+    context, which = choose_context_name(os.environ, config.name), well_known.cluster_name_flag(config.name)
     summary = f"Cluster {config.name!r} is up after {elapsed_s:.1f} s; kubectl context {context!r}."
     commands = ["kubectl get nodes -o wide", f"{program_name()} status{which}"]
     if config.api_only:

@@ -31,6 +31,8 @@ MAX_REMEMBERED_LOCATIONS: Final = 16
 """How many of the most recent kubeconfig locations are remembered for renewal."""
 SERVER_KEY: Final = "server"
 """The key of a remembered location that holds the URL which was written there."""
+AS_KIND_VARIABLE: Final = "_ARGOSY_AS_KIND"
+"""The `kind` executable sets this, because kind writes no other context than its own."""
 
 log = logs.get("deploy.user_kubeconfigs")
 
@@ -68,6 +70,11 @@ def merge(environment: Mapping[str, str], added: KubeconfigData, own: Identity |
     return _for_each(environment, change)
 
 
+def choose_context_name(environment: Mapping[str, str], name: str) -> str:
+    """Return the name of the context that a command writes for the named cluster."""
+    return kubeconfig.kind_context_name(name) if environment.get(AS_KIND_VARIABLE) else context_name(name)
+
+
 def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: str) -> list[str]:
     """Add a cluster's context to the kubeconfig of the current user, and to that of the user who ran sudo.
 
@@ -82,7 +89,8 @@ def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: 
     here[SERVER_KEY] = server
     found = [item for item in _known(layout) if item != here][1 - MAX_REMEMBERED_LOCATIONS :]
     write_private(layout.kubeconfigs_file, json.dumps([*found, here], indent=1))
-    notes = merge(environment, build_admin_kubeconfig(layout.name, server, layout), identify(layout))
+    added = build_admin_kubeconfig(layout.name, server, layout, choose_context_name(environment, layout.name))
+    notes = merge(environment, added, identify(layout))
     clear_discovery_cache(environment, server)
     return notes
 

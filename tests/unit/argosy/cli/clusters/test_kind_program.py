@@ -98,6 +98,18 @@ def test_a_kind_context_is_removed_only_with_its_own_cluster(tmp_path: Path, aut
     assert [item["name"] for item in yaml_io.load_kubeconfig(file.read_bytes())["clusters"]] == left
 
 
+def test_an_exported_kubeconfig_has_only_kinds_context(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBECONFIG", str(file := tmp_path / "config"))
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr("argosy.deploy.spec.layout.STATE_ROOT", str(tmp_path))
+    (tmp_path / "a/pki").mkdir(parents=True)
+    for name in ("ca.crt", "admin.crt", "admin.key"):
+        (tmp_path / "a/pki" / name).write_text(name)
+    monkeypatch.setattr(kind_program, "_run_argosy", lambda *_, **__: yaml_io.dump(build_kubeconfig("argosy-a")))
+    assert kind_program.main(["export", "kubeconfig", "--name=a"]) == 0
+    assert [item["name"] for item in yaml_io.load_kubeconfig(file.read_bytes())["contexts"]] == ["kind-a"]
+
+
 def test_quiet_hides_progress_but_not_notes(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
