@@ -61,6 +61,8 @@ class Build:
     blobs: tuple[Blob, ...]
     layers: tuple[Layer, ...]
     """The layers, lowest first. It is empty if the config's are malformed, which containerd reports."""
+    digests: tuple[str, ...]
+    """The digests that name it in a reference."""
 
 
 @dataclass(frozen=True)
@@ -78,6 +80,11 @@ class ArchivedImage:
         if not self.builds:
             raise ValueError(f"{self.name} is incomplete in the archive; save it again")
         return self.builds[0]
+
+    @property
+    def pinned_names(self) -> list[str]:
+        """Its references by digest, which containerd only finds if each is a name of its own. Raises ValueError."""
+        return [f"{strip_tag(self.name)}@{digest}" for digest in self.build.digests]
 
     @property
     def descriptor(self) -> dict[str, Any]:
@@ -168,6 +175,20 @@ def normalize_image_name(name: str) -> str:
     return f"{host}/{path}" if ":" in path else f"{host}/{path}:latest"
 
 
+def strip_tag(name: str) -> str:
+    """Return the repository of an image's name, without its tag and digest."""
+    return re.sub(":[^/]*$", "", name.partition("@")[0])
+
+
+def _list_names(name: str) -> list[str]:
+    """Return the names for an archive's entry. `NAME:TAG@DIGEST` stands for both the tag and the digest."""
+    if not _has_registry(name):
+        return [name]
+    tagged = name.partition("@")[0]
+    names = [name] if tagged == strip_tag(name) else [name, tagged]
+    return list(dict.fromkeys(map(normalize_image_name, names)))
+
+
 def _has_registry(name: str) -> bool:
     host, slash, _ = name.partition("/")
     return bool(slash) and (host == "localhost" or "." in host or ":" in host)
@@ -186,8 +207,8 @@ class _Archive:
             for item in self._json("index.json")["manifests"]:
                 notes = item.get("annotations") or {}
                 name = notes.get(_NAME_ANNOTATION) or notes.get("org.opencontainers.image.ref.name") or ""
-                name = normalize_image_name(name) if _has_registry(name) else name
-                yield name, list(self._complete_builds(item, MAX_INDEX_DEPTH))
+                builds = list(self._complete_builds(item, MAX_INDEX_DEPTH))
+                yield from ((each, builds) for each in _list_names(name))
         elif "manifest.json" in self._headers:
             for item in self._json("manifest.json"):
                 build = self._convert_docker_image(item)
@@ -207,7 +228,11 @@ class _Archive:
                 for build in self._complete_builds(inner, depth - 1):
                     # A node finds no image under an index unless containerd chooses this very build from it.
                     is_found = inner is preferred and build.target is inner and "manifests" not in self._read(inner)
-                    yield replace(build, target=item, blobs=(self._blob(item), *build.blobs)) if is_found else build
+                    if is_found:
+                        blobs = (self._blob(item), *build.blobs)
+                        yield replace(build, target=item, blobs=blobs, digests=(item["digest"],))
+                    else:
+                        yield build
         elif all(map(self._has, (found["config"], *found["layers"]))):
             config = {}
             with contextlib.suppress(ValueError):  # An artifact's config need not be JSON.
@@ -215,7 +240,8 @@ class _Archive:
             platform = platforms.normalize(item.get("platform") or config)
             if ATTESTATION_PLATFORM not in platform:
                 blobs = tuple(map(self._blob, (item, found["config"], *found["layers"])))
-                yield Build(platform, item, blobs[1].digest, blobs, _chain_layers(blobs[2:], _diff_ids(config)))
+                layers = _chain_layers(blobs[2:], _diff_ids(config))
+                yield Build(platform, item, blobs[1].digest, blobs, layers, (item["digest"],))
 
     def _convert_docker_image(self, item: dict[str, Any]) -> Build:
         config, member = self._json(item["Config"]), self._member(item["Config"])
@@ -231,7 +257,9 @@ class _Archive:
             {"schemaVersion": 2, "mediaType": _DOCKER_MANIFEST, "config": parts[0], "layers": parts[1:]}
         )
         target, layers = _describe(manifest, _DOCKER_MANIFEST), _chain_layers(tuple(blobs[1:]), diff_ids)
-        return Build(platforms.normalize(config), target, blobs[0].digest, (manifest, *blobs), layers)
+        return Build(
+            platforms.normalize(config), target, blobs[0].digest, (manifest, *blobs), layers, (manifest.digest,)
+        )
 
     def _has(self, item: dict[str, Any]) -> bool:
         # A digest becomes a file's name in nodes and in the image store.

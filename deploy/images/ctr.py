@@ -50,6 +50,11 @@ class Ctr:
         """Return the names of all images."""
         return set(self._run(["list", "--quiet"]).split())
 
+    def list_digests(self) -> dict[str, str]:
+        """Return the digest that each image's name refers to."""
+        rows = [line.split() for line in self._run(["list"]).splitlines()[1:]]
+        return {row[0]: row[2] for row in rows}
+
     def import_images(self, archive: str, names: Collection[str] | None = None) -> None:
         """Import the images of an archive that have these names, or all of them."""
         self.send_images(read_images(archive, names))
@@ -65,13 +70,16 @@ class Ctr:
 
     def remove_images(self, names: Collection[str]) -> None:
         """Remove these image names from containerd. An image's data is deleted too unless it has another tag."""
-        rows = [line.split() for line in self._run(["list"]).splitlines()[1:]]
-        digests = {row[0]: row[2] for row in rows}
-        # The CRI plugin also refers to each image by its ID and repository digest, which would keep it on disk.
+        from argosy.deploy.images.archive_contents import strip_tag
+
+        digests = self.list_digests()
+        # An image also has its ID and repository digests as names, which would keep it on disk.
         aliases = {name for name in digests if name.startswith("sha256:") or "@sha256:" in name}
-        tagged = {digest for name, digest in digests.items() if name not in names and name not in aliases}
-        unused = {digests.get(name) for name in names} - tagged
-        self._run(["remove", "--sync", *(name for name in aliases if digests[name] in unused), *names])
+        kept = {(strip_tag(name), digests[name]) for name in digests.keys() - aliases - {*names}}
+        left = {(strip_tag(name), digests.get(name)) for name in names} - kept
+        unused = {digest for _, digest in left} - {digest for _, digest in kept}
+        stale = {name for name in aliases if digests[name] in unused or (strip_tag(name), digests[name]) in left}
+        self._run(["remove", "--sync", *sorted({*stale, *names})])
 
     def _run(self, arguments: Sequence[str], stdin: int = subprocess.DEVNULL) -> str:
         limit_s = time_limits.step_timeout_s(CTR_TIMEOUT_S)

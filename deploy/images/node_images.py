@@ -1,8 +1,8 @@
 """Lists the images on nodes by querying their containerd through CRI."""
 
 import asyncio
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
 from typing import Final
 
 from argosy._base.errors import UserError
@@ -30,6 +30,13 @@ class NodeImage:
     size_bytes: int
     digests: tuple[str, ...] = ()
     """`REPOSITORY@DIGEST` for each repository from which the image was pulled."""
+    loaded_digests: tuple[str, ...] = ()
+    """`REPOSITORY@DIGEST` for each name that it was loaded with."""
+
+    def separate_loaded(self, loaded: Collection[str]) -> NodeImage:
+        """Return a copy that has the digests which are in `loaded` as its `loaded_digests`."""
+        pulled = tuple(each for each in self.digests if each not in loaded)
+        return replace(self, digests=pulled, loaded_digests=tuple(each for each in self.digests if each in loaded))
 
     @property
     def short_id(self) -> str:

@@ -7,6 +7,7 @@ unpacks what is missing.
 
 import contextlib
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 from argosy._base import logs
@@ -27,8 +28,23 @@ log = logs.get("deploy.image_store")
 
 
 def import_loaded_images(ctr: Ctr, archive: str, names: Collection[str]) -> None:
-    """Give a node the images of an archive that have these names. Raises CtrError."""
-    images = read_images(archive, names)
+    """Give a node the images of an archive that have these names, also under their digests. Raises CtrError."""
+    named = read_images(archive, names)
+    pinned = [replace(image, name=name) for image in named for name in image.pinned_names]
+    # The digests come first, so that a node which has an image's own name has all the others too.
+    images = list({image.name: image for image in (*pinned, *named)}.values())
+    try:
+        _import_images(ctr, archive, images)
+    except RuntimeUnavailable:
+        raise
+    except CtrError:
+        # containerd creates the names before it unpacks. The next sync repairs only those that the catalog has.
+        if left := {image.name for image in pinned} & ctr.list_image_names():
+            ctr.remove_images(left)
+        raise
+
+
+def _import_images(ctr: Ctr, archive: str, images: Sequence[ArchivedImage]) -> None:
     blobs = {blob.digest: blob for image in images for blob in image.build.blobs}
     large = [blob for blob in blobs.values() if blob.size >= containerd_files.MIN_BLOB_BYTES]
     with containerd_api.connect(ctr.socket) as connection:

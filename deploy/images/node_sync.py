@@ -1,9 +1,10 @@
 """Brings one node's containerd in line with the catalog of loaded images and the built-in images.
 
 A checkpoint file in the node's directory records which catalog entry each image name was last set to. A node that is
-up to date therefore costs one listing, and an image that a pod has pulled since under the same name is left alone.
+up to date therefore costs only listings, and an image that a pod has pulled since under the same name is left alone.
 """
 
+import contextlib
 import json
 import os
 from collections.abc import Mapping, Sequence
@@ -12,7 +13,7 @@ from typing import Final
 from argosy._base.errors import UserError
 from argosy._base.files import atomic_file
 from argosy.deploy.images.catalog import Catalog
-from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable
+from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable, read_images
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 
@@ -63,11 +64,13 @@ def sync_node_images(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> l
     applied, present = _read_checkpoint(layout, node), ctr.list_image_names()
     stale = {name for name in applied.keys() | versions.keys() if applied.get(name) != versions.get(name)}
     stale |= sources.keys() - present
+    stale |= _find_unpinned(ctr, {name: path for name, path in sources.items() if path != builtin}, present)
     if not stale:
         return []
     _write_checkpoint(layout, node, applied | dict.fromkeys(stale, UNKNOWN_VERSION))
     if unwanted := (stale & present) - sources.keys():
         ctr.remove_images(unwanted)
+        stale |= sources.keys() - ctr.list_image_names()  # A name with a digest goes with the last tag.
     failures = []
     # The built-in images come last: a new node reports Ready once it has them.
     for archive in sorted(
@@ -87,6 +90,31 @@ def sync_node_images(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> l
             versions |= dict.fromkeys(names, UNKNOWN_VERSION)
     _write_checkpoint(layout, node, versions)
     return failures
+
+
+def _find_unpinned(ctr: Ctr, archives: Mapping[str, str], present: set[str]) -> set[str]:
+    """Return the loaded images that a node has without their digests, as releases before 0.10.0 imported them."""
+    from argosy.deploy.images.archive_contents import strip_tag
+
+    names, found = archives.keys() & present, set()
+    digests = ctr.list_digests() if names else {}
+    for name in names:
+        if f"{strip_tag(name)}@{digests.get(name)}" not in digests:
+            with contextlib.suppress(CtrError):  # The node keeps an image whose archive is lost.
+                # It also keeps another image that has got this name since.
+                if read_images(archives[name], [name])[0].build.target["digest"] == digests.get(name):
+                    found.add(name)
+    return found
+
+
+def list_pinned_names(layout: Layout, catalog: Catalog, node: str) -> set[str]:
+    """Return the references by digest of the images that are loaded into a node, if their archives can be read."""
+    found: set[str] = set()
+    for name, entry in catalog.entries_for_node(node).items():
+        if entry.archive:
+            with contextlib.suppress(CtrError):
+                found.update(read_images(f"{layout.loaded_images_dir}/{entry.archive}", [name])[0].pinned_names)
+    return found
 
 
 def _import_loaded(ctr: Ctr, archive: str, names: Sequence[str]) -> None:

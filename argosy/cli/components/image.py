@@ -82,15 +82,19 @@ def list_images(
     """List the images on each node."""
     import asyncio
 
-    from argosy.deploy.images import node_images
+    from argosy.deploy.images import catalog, node_images, node_sync
     from argosy.deploy.lifecycle import cluster_nodes
     from argosy.deploy.spec.layout import Layout
 
     as_json = is_json_output(output)
     _check_nodes(name)
-    found = asyncio.run(node_images.list_node_images(cluster_nodes.runtime_sockets(Layout(name), node or ())))
+    layout = Layout(name)
+    found = asyncio.run(node_images.list_node_images(cluster_nodes.runtime_sockets(layout, node or ())))
     if as_json:
-        nodes = [{"name": one, "images": [asdict(image) for image in images]} for one, images in found.items()]
+        nodes, loads = [], catalog.read_catalog(layout.loaded_images_dir)
+        for one, images in found.items():
+            loaded = node_sync.list_pinned_names(layout, loads, one)
+            nodes.append({"name": one, "images": [asdict(image.separate_loaded(loaded)) for image in images]})
         print(json.dumps({"nodes": nodes}, indent=1))
         return
     having: dict[tuple[str, str, int], list[str]] = {}

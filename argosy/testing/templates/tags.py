@@ -62,7 +62,7 @@ def select_pulled(images: Sequence[Mapping[str, Any]]) -> dict[str, frozenset[st
     found = {}
     for image in images:
         for name in image["names"]:
-            # containerd gives an image the name REPOSITORY@DIGEST when it pulls it, but not when it imports it.
+            # Only a pull puts REPOSITORY@DIGEST into `digests`. A load puts it into `loaded_digests`.
             prefix = f"{name.rpartition(':')[0]}@"
             if digests := [each.removeprefix(prefix) for each in image["digests"] if each.startswith(prefix)]:
                 found[name] = frozenset(digests)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from argosy._base.errors import UserError
 from argosy._base.well_known import cluster_name_flag
-from argosy.deploy.images import archive_contents, archives, builtin, catalog
+from argosy.deploy.images import archive_contents, archives, builtin, catalog, node_sync
 from argosy.deploy.images.ctr import Ctr
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.lifecycle.crash_safety import inventory
@@ -95,6 +95,8 @@ def remove_images(layout: Layout, images: Sequence[str], nodes: Sequence[str] = 
         names = [image if image in known else name for image, name in zip(images, names, strict=True)]
         for name in names:
             if name not in known:
+                if any(name in node_sync.list_pinned_names(layout, before, node) for node in targets):
+                    raise LaunchError(f"{name} is the digest of a loaded image; remove that image by its tag")
                 _check_pulled(layout, name, targets)
         after = before.record_change(names, "", nodes)
         catalog.write_catalog(layout.loaded_images_dir, after)

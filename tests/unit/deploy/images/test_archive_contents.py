@@ -84,7 +84,12 @@ def test_a_name_that_is_listed_for_each_platform_gets_this_machines(tmp_path: Pa
 def test_names_are_completed_as_the_names_in_pods_are(tmp_path: Path) -> None:
     digest = oci.digest(b"")
     path = write_archive(tmp_path, oci.build_archive([image("a.test/a", "docker.io/b:1", f"a.test:1/c:1@{digest}")]))
-    assert list(list_chosen(path)) == ["a.test/a:latest", "docker.io/library/b:1", f"a.test:1/c@{digest}"]
+    assert list(list_chosen(path)) == [
+        "a.test/a:latest",
+        "docker.io/library/b:1",
+        f"a.test:1/c@{digest}",
+        "a.test:1/c:1",
+    ]
     assert [held.name for held in archive_contents.select_images(path, ["a.test/a"])] == ["a.test/a"]
 
 

@@ -74,8 +74,11 @@ class Nodes:
     def load(self, *images: oci.Image, nodes: Sequence[str] = ()) -> None:
         changes.load_from_source(self.layout, self.archive(oci.build_archive(images)), nodes, print)
 
+    def pinned(self, number: int) -> set[str]:
+        return {name for name in image_loading.Ctr(self.socket(number)).list_image_names() if "@" in name}
+
     def content(self, number: int) -> dict[str, str]:
-        """Return what each image of a node was built from, leaving out unchanged built-in images."""
+        """Return what each tag of a node was built from, leaving out unchanged built-in images."""
         ctr = ["ctr", "--address", self.socket(number), "--namespace", "k8s.io"]
         found = {}
         for name, _, digest, *_ in map(str.split, netns.run_command([*ctr, "images", "list"]).splitlines()[1:]):
@@ -85,7 +88,7 @@ class Nodes:
             found[name] = next(
                 word for word in ("builtin", "v1", "v2") if oci.digest(image(word).layers[0]) in manifest.read_text()
             )
-        return {name: word for name, word in found.items() if word != "builtin"}
+        return {name: word for name, word in found.items() if word != "builtin" and "@" not in name}
 
     def archives(self) -> int:
         return len(list(Path(self.layout.images_dir).rglob("*.tar"))) - 1
@@ -110,6 +113,24 @@ def test_the_last_load_wins_and_replaced_archives_are_dropped(nodes: Nodes) -> N
         assert (nodes.content(1), nodes.archives()) == ({APP: version}, 1)
     nodes.boot(2)
     assert nodes.content(2) == {APP: "v1"}
+
+
+def test_an_image_has_its_digest_as_a_name_until_its_tag_is_removed(nodes: Nodes) -> None:
+    nodes.boot(1)
+    nodes.load(image("v1", APP, OTHER))
+    nodes.boot(2)
+    ctr = image_loading.Ctr(nodes.socket(1))
+    app, other = (f"docker.io/library/{name}@{ctr.list_digests()[APP]}" for name in ("app", "other"))
+    assert nodes.pinned(1) == nodes.pinned(2) == {app, other}
+    netns.run_command(["ctr", "--address", ctr.socket, "--namespace", "k8s.io", "images", "remove", app, other])
+    nodes.boot(1)  # This is how a node of release 0.9.0 starts.
+    assert nodes.pinned(1) == {app, other}
+    with pytest.raises(LaunchError, match="remove that image by its tag"):
+        changes.remove_images(nodes.layout, [other])
+    changes.remove_images(nodes.layout, [OTHER])
+    assert nodes.pinned(1) == {app}
+    changes.remove_images(nodes.layout, [APP])
+    assert nodes.pinned(1) == set()
 
 
 @pytest.mark.parametrize("form", ["oci", "docker"])
