@@ -12,7 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Coroutine, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
@@ -297,6 +297,26 @@ class Cluster(BaseCluster):
         """Load images into every node (`argosy image load`). Each is an archive or a Docker or Podman image."""
         self.need_containers()
         self.argosy("image load", *images, timeout_s=600.0)
+
+    @record_as_step("add node")
+    def add_node(
+        self,
+        name: str,
+        *,
+        labels: Mapping[str, str] | None = None,
+        taints: Sequence[str] = (),
+        mounts: Sequence[str] = (),
+    ) -> None:
+        """Add a node (`argosy node add`), and return once it is Ready. Raises CommandFailed.
+
+        A taint is `KEY=VALUE:EFFECT`, and a mount is `HOST_PATH:NODE_PATH` or `HOST_PATH:NODE_PATH:ro`. The node
+        outlasts the test, unless `cluster.argosy("node remove", name)` removes it.
+        """
+        self.need_containers()
+        flags = [f"--node-label={key}={value}" for key, value in (labels or {}).items()]
+        flags += [f"--node-taint={taint}" for taint in taints]
+        flags += [f"--node-mount={mount}" for mount in mounts]
+        self.argosy("node add", *flags, "--", name, timeout_s=180.0)
 
     @record_as_step("upgrade")
     def upgrade(self, kubernetes_version: str, *, drain_timeout_s: float = 300.0, accept_loss: bool = False) -> None:

@@ -4,11 +4,13 @@ Each raises ValueError saying what is wrong with the value. The caller adds its 
 """
 
 import ipaddress
+import os
 import re
 from typing import Final
 
 from argosy._kube.objects import names as object_names
 from argosy._kube.objects import quantity
+from argosy.deploy.spec.cluster import Mount
 
 TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _RESERVED_PREFIX: Final = re.compile(r"([a-z0-9-]+\.)*(kubernetes\.io|k8s\.io)/")
@@ -61,6 +63,17 @@ def validate_taint(text: str) -> str:
         )
     _check(f"taint {text!r}", object_names.check_qualified_name(key) + object_names.check_label_value(value))
     return text
+
+
+def parse_mount(text: str) -> Mount:
+    """Parse a mount of the form `HOST_PATH:NODE_PATH`, which may end with `:ro` or `:rw`."""
+    source, target, *mode = text.split(":") if ":" in text else (text, "")
+    if not source or not target.startswith("/") or mode not in ([], ["ro"], ["rw"]):
+        raise ValueError(f"mount {text!r}: expected HOST_PATH:NODE_PATH[:ro], where NODE_PATH is absolute")
+    target = os.path.normpath("/" + target.lstrip("/"))
+    if target == "/":
+        raise ValueError(f"mount {text!r}: a node's root cannot be replaced")
+    return Mount(os.path.abspath(os.path.expanduser(source)), target, read_only=mode == ["ro"])
 
 
 def parse_size(text: str) -> int:

@@ -28,16 +28,6 @@ def start_node(layout: Layout, name: str) -> None:
     launch.apply_config(config.with_node(replace(config.get_node(name), crashed=False)), layout)
 
 
-def add_node(
-    layout: Layout, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int = 0, flags: tuple[str, ...] = ()
-) -> str:
-    """Add a node whose kubelet has these `flags`, and return its name. Raises ConfigError."""
-    config = require_config(layout)
-    node = build_node_config(config, name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
-    launch.apply_config(config.with_node(replace(node, flags=flags)), layout)
-    return node.name
-
-
 def build_node_config(
     config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int
 ) -> NodeConfig:

@@ -10,6 +10,7 @@ import typer
 
 from argosy._base.well_known import cluster_name_flag
 from argosy.cli.cluster_flags import KubeletConfigOption
+from argosy.cli.machines.node_options import NodeLabelsOption, NodeMountsOption, NodeTaintsOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, enter_cluster
 from argosy.cli.progress import Progress
 from argosy.deploy.startup.settings import kubelet_file
@@ -58,17 +59,25 @@ def add(
             help="Give the node its own filesystem of this size, such as 8Gi, instead of sharing the host's."
         ),
     ] = "",
+    labels: NodeLabelsOption = None,
+    taints: NodeTaintsOption = None,
+    mounts: NodeMountsOption = None,
     kubelet_config: KubeletConfigOption = "",
     wait: WaitOption = "",
 ) -> None:
-    """Add a node and wait until it is Ready."""
-    from argosy.deploy.lifecycle import cluster_nodes, launch
+    """Add a node and wait until it is Ready.
+
+    The node has only the labels, taints and mounts that are given here, and none of the other nodes'.
+    """
+    from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.machine import preflight
     from argosy.deploy.rootless import limits
     from argosy.deploy.spec.cluster import NodeConfig, require_config
     from argosy.deploy.startup import network_choice
     from argosy.deploy.startup.settings.flag_values import parse_disk_size, parse_node_size
 
+    settings = _parse_settings(labels or [], taints or [], mounts or [])
     layout = enter_cluster(name)
     with transitions.begin_change(layout, ["node add"]) as change:
         config = require_config(layout)
@@ -85,13 +94,38 @@ def add(
             new = cluster_nodes.build_node_config(
                 config, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes
             )
-            node, config = new.name, config.with_node(replace(new, flags=flags))
+            new = replace(new, flags=flags, **settings)
+            preflight.check_mounts(replace(config, nodes=(new,)))
+            node, config = new.name, config.with_node(new)
+        elif any(value and value != getattr(config.get_node(node), key) for key, value in settings.items()):
+            raise ValueError(
+                f"an interrupted command began node {node} with other labels, taints or mounts; run "
+                f"`argosy node add {node}{cluster_name_flag(name)}` to finish it first"
+            )
         limits.check_config(config)
         transitions.check_running(layout)
         network_choice.follow_docker_network(config)
         change.begin("node add", node)
         launch.apply_config(config, layout)
         _wait_ready(layout, node)
+        if config.get_node(node).labels:  # A kubelet may not set some labels, such as its roles.
+            _with_api(layout, lambda api: bring_up.ensure_node_labels(api, config))
+
+
+def _parse_settings(labels: list[str], taints: list[str], mounts: list[str]) -> dict[str, Any]:
+    """Return the fields of a `NodeConfig` for these flags. Raises ValueError for an invalid or repeated one."""
+    from argosy.deploy.config import checks
+
+    parsed = tuple(map(checks.parse_mount, mounts))
+    identities = {
+        "label": [checks.validate_label(each).partition("=")[0] for each in labels],
+        "taint": [re.sub("=[^:]*", "", checks.validate_taint(each)) for each in taints],
+        "mount": [each.target for each in parsed],
+    }
+    for what, keys in identities.items():
+        if repeated := [key for key in keys if keys.count(key) > 1]:
+            raise ValueError(f"--node-{what}: {repeated[0]} is given more than once")
+    return {"labels": tuple(labels), "taints": tuple(taints), "mounts": parsed}
 
 
 def remove(

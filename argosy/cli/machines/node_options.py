@@ -1,4 +1,4 @@
-"""Node flags of `argosy join`, most of which `argosy token create` also passes on in a startup script."""
+"""Node flags of `argosy node add` and `argosy join`. `argosy token create` passes most on in a startup script."""
 
 from typing import Annotated
 
@@ -14,6 +14,12 @@ NodeLabelsOption = Annotated[
 NodeTaintsOption = Annotated[
     list[str] | None,
     typer.Option("--node-taint", help="Taint to put on the Node, as KEY=VALUE:EFFECT. Can be repeated."),
+]
+NodeMountsOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--node-mount", help="Host path to mount in the node, as HOST_PATH:NODE_PATH[:ro]. Can be repeated."
+    ),
 ]
 CloudOption = Annotated[
     str,
