@@ -17,6 +17,7 @@ from argosy._kube.objects import meta
 from argosy._kube.objects.chaos import pod_faults
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.pod_qos import BURSTABLE, qos_class
+from argosy._kube.objects.storage import SHARED_VOLUMES_DIR
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
 from argosy._sdk.controllers.events import EventRecorder
@@ -60,8 +61,9 @@ from argosy.node_agent.runtime.shim_reaper import reap_shims
 from argosy.node_agent.runtime.shims import ShimManager
 from argosy.node_agent.volumes.local.backup_freeze import BackupFreezer
 from argosy.node_agent.volumes.local.copier import VolumeCopier
+from argosy.node_agent.volumes.local.directory import LocalVolumeDirectory
 from argosy.node_agent.volumes.local.freezer import PodFreezer
-from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolumeDirectory, single_node_scope
+from argosy.node_agent.volumes.local_path import LocalPathProvisioner, single_node_scope
 from argosy.node_agent.volumes.tokens import TokenCache
 
 log = logs.get("node_agent.agent")
@@ -397,6 +399,7 @@ class NodeAgent:
             self._client,
             self._remove_between_freezes,
             copier,
+            LocalVolumeDirectory(SHARED_VOLUMES_DIR, f"{root}/shared") if self.config.shared_volumes else None,
         )
         local.watch_node(self._node_informer.add_handler)
         await local.run()

@@ -65,6 +65,9 @@ class Config:
     local_path_dir: str = option(
         "/var/lib/local-path", "directory for local-path volumes; empty: this node provisions none"
     )
+    shared_volumes: bool = option(
+        False, "provision ReadWriteMany volumes in /var/lib/shared-volumes, which all nodes must share"
+    )
     cluster_name: str = option("argosy", "the cluster's name on this machine, for the commands that Events suggest")
     pod_log_dir: str = option("/var/log/pods", "directory for container logs")
     listen: str = option(

@@ -25,10 +25,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
 from argosy._base.files.mounts import read_mounts
 from argosy._base.files.paths import is_within
 from argosy._base.ip_families import IPV6, join_host_port
 from argosy._base.well_known import IMPORT_ROOT, ROOTLESS_ID_COUNT, is_in_rootless_cluster
+from argosy._kube.objects.storage import SHARED_VOLUMES_DIR
 from argosy._servers.daemon import fault_controls
 from argosy._servers.daemon.flags import FAULT_CONTROLS_FLAG
 from argosy._servers.pod_network import third_party_cni
@@ -129,6 +131,12 @@ def node_credentials(config: ClusterConfig) -> NodeCredentials:
     return LOCAL_NODE_CREDENTIALS if config.has_control_plane else JOINED_NODE_CREDENTIALS
 
 
+def _has_shared_volumes(config: ClusterConfig, node: NodeConfig) -> bool:
+    """Return whether the node has the cluster's directory of shared volumes, which an extra mount may hide."""
+    targets = [os.path.normpath(mount.target) for mount in node.mounts]
+    return config.is_on_lan and not is_within(SHARED_VOLUMES_DIR, targets)
+
+
 def _kubelet_flags(
     config: ClusterConfig, node: NodeConfig, place: NodeLocation, secrets: NodeCredentials
 ) -> list[str]:
@@ -151,6 +159,7 @@ def _kubelet_flags(
         *("--node-memory-bytes", str(node.memory_bytes), "--cluster-dns", config.cluster_dns),
         *("--cluster-domain", config.cluster_domain, "--cgroup-root", CGROUP_ROOT),
         *("--cluster-name", config.name),
+        *(("--shared-volumes",) if _has_shared_volumes(config, node) else ()),
         *(("--node-labels", ",".join(labels)) if labels else ()),
         *(("--register-with-taints", ",".join(node.taints)) if node.taints else ()),
         *(("--provider-id", node.provider_id) if node.provider_id else ()),
@@ -307,6 +316,8 @@ def build_boot_spec(
     binds.append((f"{folder}/manifests", STATIC_POD_DIR, True))
     binds.append((f"{layout.log_dir}/{node.name}", NODE_LOG_DIR, True))
     binds.append((layout.fault_controls_path(node.name), NODE_FAULT_CONTROLS_DIR, False))
+    if _has_shared_volumes(config, node):
+        binds.append((layout.shared_volumes_dir, SHARED_VOLUMES_DIR, True))
     parents_first = sorted(node.mounts, key=lambda mount: os.path.normpath(mount.target).count("/"))
     store = entries.user_store().directory
     binds += [(mount.source, mount.target, not mount.read_only) for mount in parents_first]
@@ -410,6 +421,8 @@ def start_node(
         disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)
         if config.is_on_lan:
             entries.create_private(entries.user_store().directory)
+            os.makedirs(layout.shared_volumes_dir, mode=0o755, exist_ok=True)
+            atomic_file.sync_parent(layout.shared_volumes_dir)
         for mount in node.mounts:
             if not os.path.exists(mount.source):
                 os.makedirs(mount.source, exist_ok=True)

@@ -298,6 +298,8 @@ class Layout:
     """The PKI directory of a joined node, which it sees as `argosy.deploy.nodes.node.KUBELET_PKI_DIR`."""
     node_secret_history_dir = Entries(STATE, "nodes/*/var/lib/kubelet/secret-history")
     """What `secret_history_dir` is on a joined machine. Its key has the same path with `.key`."""
+    shared_volumes_dir = Entry(STATE, "shared-volumes")
+    """The ReadWriteMany volumes, which every node mounts. The list of a stopped cluster's files notices lost ones."""
     recording_dir = Entry(STATE, "recording")
     """The directory of the recording in progress (argosy._diagnosis.recording)."""
     secret_history_dir = Entry(STATE, "secret-history")

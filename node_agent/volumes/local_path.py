@@ -8,8 +8,8 @@ volumes (NodeRestriction).
 A PVC with a data source starts as a copy (`local/`), and the control plane sends it to the node that has the
 original.
 
-Only a PersistentVolume leads to a directory's removal. So a marker file stands beside each new directory until its
-PersistentVolume exists, and a marked directory whose PVC no longer needs it is removed, even after a crash.
+A ReadWriteMany or ReadOnlyMany volume is in a directory that all nodes share, which those of `argosy up` have. Its
+PersistentVolume is a `hostPath` without a node affinity. Every node watches these, and the quickest reclaims one.
 
 It is not a CSI driver, because existing volumes are of type `local` and a volume's source is immutable. A node lists
 its own PVCs and volumes with the field selectors `argosy.io/selected-node` and `argosy.io/node`. The data is not
@@ -19,14 +19,12 @@ mounted in the pod's directory, so removing that directory cannot delete it.
 import asyncio
 import functools
 import os
-import shutil
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final, Protocol
+from typing import Final
 
 from argosy._base import logs
 from argosy._base.errors import describe_error
-from argosy._base.files import atomic_file
 from argosy._base.host import Host
 from argosy._base.tasks import background
 from argosy._kube.objects import meta, snapshots, storage
@@ -39,6 +37,7 @@ from argosy._sdk.controllers.work_queue import WorkQueue, run_workers
 from argosy.node_agent.volumes import mount_options
 from argosy.node_agent.volumes.local.contents import SnapshotContentReconciler
 from argosy.node_agent.volumes.local.copier import BlockingCallRunner, VolumeCopier
+from argosy.node_agent.volumes.local.directory import VolumeDirectory
 
 log = logs.get("node_agent.volumes.local_path")
 
@@ -48,9 +47,8 @@ PVC_KEY_PREFIX: Final = "claim:"
 PV_KEY_PREFIX: Final = "volume:"
 SWEEP_KEY: Final = "sweep"
 SWEEP_INTERVAL_S: Final = 2.0
-MARKER_FILE_PREFIX: Final = ".new-"
-MAX_NAME_CHARS: Final = 250
 RETRY_DELAY_S: Final = 1.0
+_SHARED_SELECTOR: Final = f"{storage.PV_SHARED_FIELD}=true"
 
 
 class UnsupportedFeature(Exception):
@@ -76,116 +74,18 @@ def single_node_scope(name: str) -> NodeScope:
     return NodeScope(f"={name}", name.__eq__, name)
 
 
-class VolumeDirectory(Protocol):
-    """Creates and removes the directories of local-path volumes.
+def check_supported(claim: JsonObject, storage_class: JsonObject, *, can_share: bool = False) -> None:
+    """Raise UnsupportedFeature if the PVC or StorageClass requests a feature that these volumes lack.
 
-    A directory is marked as pending from before its creation until its PersistentVolume exists, so that a crash
-    cannot leak it.
+    `can_share` says whether the node has a directory that all nodes share.
     """
-
-    def path_for(self, claim: JsonObject) -> str:
-        """Return the path of the directory that holds the PVC's local volume."""
-        ...
-
-    def create(self, path: str) -> None:
-        """Create the directory of a local volume."""
-        ...
-
-    def remove(self, path: str) -> None:
-        """Delete the directory of a local volume, with its data."""
-        ...
-
-    def validate_path(self, path: str) -> None:
-        """Raise an error unless `path` is a volume directory that this provisioner may manage."""
-        ...
-
-    def mark_pending(self, path: str) -> None:
-        """Record that the volume directory may not have a PersistentVolume yet, so that it can be cleaned up after a
-        crash.
-        """
-        ...
-
-    def clear_pending(self, path: str) -> None:
-        """Remove the marker that says that the volume directory may not have a PersistentVolume yet."""
-        ...
-
-    def pending_paths(self) -> list[str]:
-        """Return the volume directories that are marked as possibly having no PersistentVolume."""
-        ...
-
-
-class LocalVolumeDirectory:
-    """The directory that holds a node's local-path volumes. Nothing outside it is ever created or removed."""
-
-    def __init__(self, root: str) -> None:
-        self.root = root
-
-    def path_for(self, claim: JsonObject) -> str:
-        """Return the volume's path, named after the PVC so that people can find it, and truncated to fit."""
-        name = f"pvc-{meta.uid(claim)}_{meta.namespace(claim)}_{meta.name(claim)}"
-        return os.path.join(self.root, name[:MAX_NAME_CHARS])
-
-    def create(self, path: str) -> None:
-        """Create a world-writable directory, like an emptyDir, unless it exists. Raises OSError on failure."""
-        os.makedirs(self.root, mode=0o755, exist_ok=True)
-        self.validate_path(path)
-        if not os.path.isdir(path):
-            os.mkdir(path)
-            os.chmod(path, 0o777)  # noqa: S103  # any user of the pod's containers may write
-        # The PersistentVolume outlasts a power cut, and no pod could start without its directory.
-        for each in (path, self.root):
-            atomic_file.sync_parent(each)
-
-    def remove(self, path: str) -> None:
-        """Remove a volume's directory recursively. Raises OSError on failure or for any other path."""
-        self.validate_path(path)
-        if os.path.lexists(path):
-            shutil.rmtree(path)
-        atomic_file.sync_parent(path)  # Nothing would remove it again once its PersistentVolume is gone.
-
-    def validate_path(self, path: str) -> None:
-        """Raise OSError unless `path` is a `pvc-` entry directly under the root and is not a symlink."""
-        directory, name = os.path.split(path)
-        if directory != self.root or name in ("", ".", "..") or not name.startswith("pvc-") or os.path.islink(path):
-            raise PermissionError(f"{path!r} is not a volume directory")
-
-    def mark_pending(self, path: str) -> None:
-        """Write a marker file saying that the volume directory `path` is about to be created and has no
-        PersistentVolume yet.
-
-        An existing directory may hold data and is never marked, because marked directories may be removed.
-        """
-        if not os.path.lexists(path):
-            os.makedirs(self.root, mode=0o755, exist_ok=True)
-            os.close(os.open(self._marker(path), os.O_WRONLY | os.O_CREAT, 0o600))
-
-    def clear_pending(self, path: str) -> None:
-        """Remove the marker file that says that the volume directory may not have a PersistentVolume yet."""
-        atomic_file.remove(self._marker(path))
-
-    def pending_paths(self) -> list[str]:
-        """Return the directories that may not have a PersistentVolume."""
-        names = sorted(os.listdir(self.root)) if os.path.isdir(self.root) else []
-        return [
-            os.path.join(self.root, name.removeprefix(MARKER_FILE_PREFIX))
-            for name in names
-            if name.startswith(MARKER_FILE_PREFIX)
-        ]
-
-    def _marker(self, path: str) -> str:
-        return os.path.join(self.root, MARKER_FILE_PREFIX + os.path.basename(path))
-
-
-def check_supported(claim: JsonObject, storage_class: JsonObject) -> None:
-    """Raise UnsupportedFeature if the PVC or StorageClass requests a feature that these volumes lack."""
     spec = meta.spec(claim)
     if spec.get("selector"):
         raise UnsupportedFeature("claim.Spec.Selector is not supported")
     if storage.volume_mode(claim) != "Filesystem":
         raise UnsupportedFeature("only volumes of volumeMode Filesystem are supported")
-    modes = [mode for mode in spec.get("accessModes") or () if mode not in ("ReadWriteOnce", "ReadWriteOncePod")]
-    if modes:
-        raise UnsupportedFeature("only the access modes ReadWriteOnce and ReadWriteOncePod are supported")
+    if storage.allows_multi_attach(claim):
+        _check_shareable(claim, storage_class, can_share=can_share)
     if storage_class.get("parameters"):
         names = ", ".join(sorted(storage_class["parameters"]))
         raise UnsupportedFeature(f"parameters of a StorageClass are not supported: {names}")
@@ -195,9 +95,26 @@ def check_supported(claim: JsonObject, storage_class: JsonObject) -> None:
         raise UnsupportedFeature(str(error)) from None
 
 
+def _check_shareable(claim: JsonObject, storage_class: JsonObject, *, can_share: bool) -> None:
+    mode = "ReadWriteMany" if "ReadWriteMany" in meta.spec(claim)["accessModes"] else "ReadOnlyMany"
+    if not can_share:
+        raise UnsupportedFeature(
+            f"the access mode {mode} needs a directory that all nodes share, which hollow nodes and clusters of "
+            "several machines lack; use ReadWriteOnce, an NFS volume or a CSI driver"
+        )
+    if snapshots.data_source(claim) is not None:
+        raise UnsupportedFeature(f"a data source is not supported with the access mode {mode}")
+    if storage_class.get("mountOptions"):
+        raise UnsupportedFeature(f"mountOptions are not supported with the access mode {mode}")
+
+
 def build_persistent_volume(claim: JsonObject, storage_class: JsonObject, node: str, path: str) -> JsonObject:
-    """Return a `local` PersistentVolume for the directory `path` on `node`, pre-bound to the PVC."""
+    """Return a PersistentVolume for the directory `path`, pre-bound to the PVC. Unless shared, it is on `node`."""
     spec, options = meta.spec(claim), storage_class.get("mountOptions")
+    if storage.allows_multi_attach(claim):
+        source = storage.shared_volume_source(path)
+    else:
+        source = {"local": {"path": path}, "nodeAffinity": storage.local_node_affinity(node)}
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolume",
@@ -217,9 +134,8 @@ def build_persistent_volume(claim: JsonObject, storage_class: JsonObject, node: 
                 "uid": meta.uid(claim),
                 "resourceVersion": meta.resource_version(claim),
             },
-            "local": {"path": path},
+            **source,
             **({"mountOptions": options} if options else {}),
-            "nodeAffinity": storage.local_node_affinity(node),
             "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
             "storageClassName": meta.name(storage_class),
             "volumeMode": "Filesystem",
@@ -238,8 +154,13 @@ class LocalPathProvisioner:
         client: Client,
         run_blocking: BlockingCallRunner = asyncio.to_thread,
         copier: VolumeCopier | None = None,
+        shared: VolumeDirectory | None = None,
     ) -> None:
-        """Create the provisioner. Without a `copier`, clones are empty and there are no snapshots."""
+        """Create the provisioner. Without a `copier`, clones are empty and there are no snapshots.
+
+        `shared` is the directory that all nodes share, if they have one.
+        """
+        self._shared = shared
         self._nodes, self._directory, self._run_blocking, self._copier = nodes, directory, run_blocking, copier
         self._host, self._client = host, client
         claims, volumes = (client.resource("", "v1", f"persistentvolume{end}") for end in ("claims", "s"))
@@ -247,6 +168,7 @@ class LocalPathProvisioner:
         self._classes = client.storageclasses
         self._claim_cache = Informer(claims, host, fields=storage.SELECTED_NODE_FIELD + nodes.selector)
         self._volume_cache = Informer(volumes, host, fields=storage.PV_NODE_FIELD + nodes.selector)
+        self._shared_cache = Informer(volumes, host, fields=_SHARED_SELECTOR)
         self._events = EventRecorder(client, host, storage.LOCAL_PATH_PROVISIONER, node=nodes.event_node)
         self._queue = WorkQueue()
         self._copies = WorkQueue(base_s=RETRY_DELAY_S)
@@ -255,11 +177,12 @@ class LocalPathProvisioner:
         """Directories that are being provisioned or swept; the two must not overlap."""
         self._removed: set[str] = set()
         """The UIDs of removed volumes that are still cached. The node authorizer forbids requests for them."""
-        self._volume_cache.add_handler(deleted=lambda volume: self._removed.discard(meta.uid(volume)))
         self._contents: SnapshotContentReconciler | None = None
         self._serving: asyncio.Task[None] | None = None
-        for informer, prefix in ((self._claim_cache, PVC_KEY_PREFIX), (self._volume_cache, PV_KEY_PREFIX)):
-            self._follow(informer, prefix)
+        self._follow(self._claim_cache, PVC_KEY_PREFIX)
+        for informer in (self._volume_cache, self._shared_cache):
+            informer.add_handler(deleted=lambda volume: self._removed.discard(meta.uid(volume)))
+            self._follow(informer, PV_KEY_PREFIX)
 
     def _follow(self, informer: Informer, prefix: str) -> None:
         def enqueue(obj: JsonObject) -> None:
@@ -315,6 +238,7 @@ class LocalPathProvisioner:
         jobs = (
             self._claim_cache.run(),
             self._volume_cache.run(),
+            *([self._shared_cache.run()] if self._shared is not None else []),
             self._events.run(),
             run_workers(self._queue, self._reconcile, count=1, name="local-path"),
             run_workers(self._copies, self._reconcile, count=1, name="local copies"),
@@ -330,12 +254,7 @@ class LocalPathProvisioner:
         if key == SWEEP_KEY:
             return await self._sweep()
         if key.startswith(PV_KEY_PREFIX):
-            volume = self._volume_cache.get(key.removeprefix(PV_KEY_PREFIX))
-            if volume is not None and self._nodes.includes(storage.local_path_node(volume)):
-                if self._copier is not None and self._copier.current_source == _path(volume):
-                    return RETRY_DELAY_S
-                await self._release(volume)
-            return None
+            return await self._reconcile_volume(key.removeprefix(PV_KEY_PREFIX))
         claim = self._claim_cache.get(key.removeprefix(PVC_KEY_PREFIX))
         if claim is None or not self._is_wanted(claim):
             return None
@@ -345,7 +264,7 @@ class LocalPathProvisioner:
                 claim, "Normal", "Provisioning", "Assuming an external populator will provision the volume"
             )
         elif source is None or snapshots.COPY_OF_ANNOTATION in meta.annotations(claim):
-            path = self._directory.path_for(claim)
+            path = self._directory_for(claim).path_for(claim)
             if path in self._busy:
                 return RETRY_DELAY_S
             self._busy.add(path)
@@ -355,30 +274,53 @@ class LocalPathProvisioner:
                 self._busy.discard(path)
         return None
 
+    async def _reconcile_volume(self, name: str) -> float | None:
+        volume = self._volume_cache.get(name)
+        if volume is not None and self._nodes.includes(storage.local_path_node(volume)):
+            if self._copier is not None and self._copier.current_source == _path(volume):
+                return RETRY_DELAY_S
+            await self._release(volume, self._directory)
+        elif self._shared is not None and (volume := self._shared_cache.get(name)) is not None:
+            try:
+                await self._release(volume, self._shared)
+            except ApiError as error:
+                # The node authorizer forbids requests for a volume that no longer exists.
+                if error.code not in (403, 404, 409):
+                    raise
+                log.info("another node may have reclaimed a shared volume", volume=name, error=error)
+                return RETRY_DELAY_S
+        return None
+
+    def _directory_for(self, claim: JsonObject) -> VolumeDirectory:
+        return self._shared if self._shared is not None and storage.allows_multi_attach(claim) else self._directory
+
+    def _list_pending(self) -> list[tuple[VolumeDirectory, str]]:
+        return [(each, path) for each in (self._directory, self._shared) if each for path in each.pending_paths()]
+
     async def _sweep(self) -> float | None:
         """Remove the directories left by interrupted provisioning, which will never get a PersistentVolume.
 
         Return the seconds until the next sweep, or None if no directory is still pending. Raises ApiError or OSError.
         """
-        for path in self._directory.pending_paths():
+        for directory, path in self._list_pending():
             await self._claim_cache.wait_synced()
-            wanted = (self._directory.path_for(claim) for claim in self._claim_cache.list() if self._is_wanted(claim))
+            wanted = (directory.path_for(claim) for claim in self._claim_cache.list() if self._is_wanted(claim))
             if path in self._busy or path in wanted:
                 continue
             self._busy.add(path)
             try:
                 # The cache may not show a PersistentVolume yet whose creation seemed to fail.
                 name = os.path.basename(path).partition("_")[0]
-                found = await self._volumes.list(
-                    fields=f"{storage.PV_NODE_FIELD}{self._nodes.selector},metadata.name={name}"
-                )
+                own = storage.PV_NODE_FIELD + self._nodes.selector
+                selector = _SHARED_SELECTOR if directory is self._shared else own
+                found = await self._volumes.list(fields=f"{selector},metadata.name={name}")
                 if not found.items:
-                    await self._run_blocking(functools.partial(self._directory.remove, path))
+                    await self._run_blocking(functools.partial(directory.remove, path))
                     log.info("removed the directory of a claim that was deleted during provisioning", path=path)
-                self._directory.clear_pending(path)
+                directory.clear_pending(path)
             finally:
                 self._busy.discard(path)
-        return SWEEP_INTERVAL_S if self._directory.pending_paths() else None
+        return SWEEP_INTERVAL_S if self._list_pending() else None
 
     def _is_wanted(self, claim: JsonObject) -> bool:
         return (
@@ -396,14 +338,14 @@ class LocalPathProvisioner:
         )
         try:
             storage_class = await self._classes.get(storage.pvc_class_name(claim))
-            check_supported(claim, storage_class)
-            self._directory.mark_pending(path)
+            check_supported(claim, storage_class, can_share=self._shared is not None)
+            self._directory_for(claim).mark_pending(path)
             if not await self._make(claim, path):
                 return
             volume = await self._volumes.create(
                 build_persistent_volume(claim, storage_class, storage.selected_node(claim), path)
             )
-            self._directory.clear_pending(path)
+            self._directory_for(claim).clear_pending(path)
         except UnsupportedFeature as error:
             self._fail(claim, str(error))
             return
@@ -430,7 +372,7 @@ class LocalPathProvisioner:
         """
         source = snapshots.data_source(claim)
         if source is None or self._copier is None:
-            self._directory.create(path)
+            self._directory_for(claim).create(path)
             return True
         if self._copier.completed_at_ns(path) is not None:
             return True
@@ -467,7 +409,7 @@ class LocalPathProvisioner:
         message = f'failed to provision volume with StorageClass "{storage.pvc_class_name(claim)}": {why}'
         self._record_event(claim, "Warning", "ProvisioningFailed", message)
 
-    async def _release(self, volume: JsonObject) -> None:
+    async def _release(self, volume: JsonObject, directory: VolumeDirectory) -> None:
         """Delete a Released or Failed PersistentVolume and its directory, if its reclaim policy is Delete.
 
         With another policy the data is kept, and only the finalizer is removed once the unbound volume is being
@@ -484,7 +426,7 @@ class LocalPathProvisioner:
             return
         path = _path(volume)
         try:
-            await self._run_blocking(lambda: self._directory.remove(path))
+            await self._run_blocking(lambda: directory.remove(path))
         except OSError as error:
             self._events.event(
                 _referable(volume, "PersistentVolume"), "Warning", "VolumeFailedDelete", describe_error(error)
@@ -497,7 +439,7 @@ class LocalPathProvisioner:
         except ApiError as error:
             if error.code != 404:
                 raise
-        if self._volume_cache.get(name) is not None:
+        if self._volume_cache.get(name) or self._shared_cache.get(name):
             self._removed.add(uid)
         log.info("volume removed", volume=name, path=path)
 
@@ -511,7 +453,8 @@ class LocalPathProvisioner:
 
 
 def _path(volume: JsonObject) -> str:
-    return str((meta.spec(volume).get("local") or {}).get("path", ""))
+    spec = meta.spec(volume)
+    return str((spec.get("local") or spec.get("hostPath") or {}).get("path", ""))
 
 
 def _referable(obj: JsonObject, kind: str) -> JsonObject:

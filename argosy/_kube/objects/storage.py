@@ -41,6 +41,9 @@ LOCAL_PATH_PROVISIONER: Final = "argosy.io/local-path"
 RANCHER_PROVISIONER: Final = "rancher.io/local-path"
 """kind's provisioner. The volume binder hands its PVCs to the kubelets unless the cluster runs Rancher's own."""
 LOCAL_PATH_PROVISIONERS: Final = (LOCAL_PATH_PROVISIONER, RANCHER_PROVISIONER)
+SHARED_VOLUMES_DIR: Final = "/var/lib/shared-volumes"
+"""Where all nodes of `argosy up` have the same directory of the host, for local-path volumes that they share."""
+MAX_DIRECTORY_NAME_CHARS: Final = 250
 
 IMMEDIATE_BINDING: Final = "Immediate"
 WAIT_FOR_FIRST_CONSUMER: Final = "WaitForFirstConsumer"
@@ -191,7 +194,7 @@ def csi_source(volume: JsonObject) -> JsonObject | None:
 
 
 def allows_multi_attach(volume: JsonObject) -> bool:
-    """Return whether a PV may be attached to several nodes at once."""
+    """Return whether a PV may be attached to several nodes at once, or a PVC requests that."""
     return any(mode in ("ReadWriteMany", "ReadOnlyMany") for mode in meta.spec(volume).get("accessModes") or ())
 
 
@@ -280,6 +283,8 @@ def is_owned_by(pvc: JsonObject, pod: JsonObject) -> bool:
 SELECTED_NODE_FIELD: Final = "argosy.io/selected-node"
 PV_NODE_FIELD: Final = "argosy.io/node"
 """Field selectors, for PVCs and PVs respectively, that let a node's provisioner watch only its own objects."""
+PV_SHARED_FIELD: Final = "argosy.io/shared"
+"""The field selector that is `true` for the shared local-path PVs, which every node's provisioner watches."""
 
 
 def selected_node(pvc: JsonObject) -> str:
@@ -295,7 +300,7 @@ def local_node_affinity(node: str) -> JsonObject:
 
 def local_path_node(volume: JsonObject) -> str:
     """Return the node that provisioned a local-path PV on its disk, or "" for any other PV."""
-    if meta.annotations(volume).get(PROVISIONED_BY_ANNOTATION) != LOCAL_PATH_PROVISIONER:
+    if not _is_by_local_path(volume):
         return ""
     try:
         (term,) = meta.spec(volume)["nodeAffinity"]["required"]["nodeSelectorTerms"]
@@ -304,6 +309,41 @@ def local_path_node(volume: JsonObject) -> str:
     except KeyError, TypeError, ValueError:
         return ""
     return str(node) if meta.spec(volume)["nodeAffinity"] == local_node_affinity(str(node)) else ""
+
+
+def is_shared_local_path(volume: JsonObject) -> bool:
+    """Return whether a PV is a local-path volume in the directory that all nodes share."""
+    spec = meta.spec(volume)
+    return _is_by_local_path(volume) and volume_source_names(spec) == ["hostPath"] and not spec.get("nodeAffinity")
+
+
+def is_local_path(volume: JsonObject) -> bool:
+    """Return whether a PV is a local-path volume, either on one node's disk or shared."""
+    return bool(local_path_node(volume)) or is_shared_local_path(volume)
+
+
+def is_managed_by_node(volume: JsonObject, node: str) -> bool:
+    """Return whether a node may reclaim a PV: one on its own disk, or a shared one that no PVC uses any more.
+
+    Any node reclaims a shared volume, because the one that provisioned it may be gone.
+    """
+    if is_shared_local_path(volume):
+        return meta.status(volume).get("phase") != "Bound"
+    return local_path_node(volume) == node
+
+
+def _is_by_local_path(volume: JsonObject) -> bool:
+    return meta.annotations(volume).get(PROVISIONED_BY_ANNOTATION) == LOCAL_PATH_PROVISIONER
+
+
+def local_path_directory_name(pvc: JsonObject) -> str:
+    """Return the name of a local-path volume's directory, which has the PVC's name so that people can find it."""
+    return f"pvc-{meta.uid(pvc)}_{meta.namespace(pvc)}_{meta.name(pvc)}"[:MAX_DIRECTORY_NAME_CHARS]
+
+
+def shared_volume_source(path: str) -> JsonObject:
+    """Return the source of a shared local-path PV. Its type keeps a node from replacing a lost directory."""
+    return {"hostPath": {"path": path, "type": "Directory"}}
 
 
 def path_on_node(volume: JsonObject) -> str:

@@ -100,7 +100,7 @@ def find_pv_data(volume: JsonObject) -> LocalData | None:
         source["path"],
         _created_s(volume),
         Fate.LOST_IF_MISSING if NOT_IN_BACKUP_ANNOTATION in meta.annotations(volume) else None,
-        is_provisioned=bool(storage.local_path_node(volume)),
+        is_provisioned=storage.is_local_path(volume),
         needs_directory="local" in spec or source.get("type") == "Directory",
     )
 

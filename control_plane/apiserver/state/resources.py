@@ -10,7 +10,7 @@ from typing import Final, Protocol
 
 from argosy._kube.kinds.kind import FieldGetter, Kind, ServedVersion, Subresource
 from argosy._kube.objects import meta
-from argosy._kube.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
+from argosy._kube.objects.storage import PV_NODE_FIELD, PV_SHARED_FIELD, SELECTED_NODE_FIELD
 from argosy._kube.objects.types import JsonObject
 from argosy._kube.versions import current as current_features
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
@@ -20,7 +20,7 @@ from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
 INDEXED_FIELDS: Final = {
     ("", "pods"): ("spec.nodeName",),
     ("", "persistentvolumeclaims"): (SELECTED_NODE_FIELD,),
-    ("", "persistentvolumes"): (PV_NODE_FIELD,),
+    ("", "persistentvolumes"): (PV_NODE_FIELD, PV_SHARED_FIELD),
 }
 CRD_GROUP_INDEX: Final = "spec.group"
 _UNSELECTABLE_INDEXES: Final[dict[tuple[str, str], dict[str, FieldGetter]]] = {

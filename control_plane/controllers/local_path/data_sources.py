@@ -144,6 +144,8 @@ class LocalPathCloneController(DataSourceController):
         volume = self.informer(PERSISTENT_VOLUMES).get(str(meta.spec(source).get("volumeName", "")))
         if volume is None or not is_bound_to(volume, source) or meta.status(volume).get("phase") != "Bound":
             raise SourceUnavailableError(f"the PVC DataSource {name} must have a status of Bound")
+        if storage.is_shared_local_path(volume):
+            raise SourceUnavailableError(f"PVC {name} is ReadWriteMany or ReadOnlyMany, so it cannot be cloned")
         if not storage.local_path_node(volume):
             raise SourceUnavailableError(
                 f"the volume of PVC {name} was not provisioned by {storage.LOCAL_PATH_PROVISIONER}"

@@ -50,7 +50,7 @@ class LocalPathResizer(Controller):
             return None
         name = meta.spec(claim)["volumeName"]
         volume = self.informer(PERSISTENT_VOLUMES).get(name) or await self.reader(PERSISTENT_VOLUMES).get(name)
-        if not storage.local_path_node(volume) or not is_bound_to(volume, claim):
+        if not storage.is_local_path(volume) or not is_bound_to(volume, claim):
             return None
         claims = self.writer(PERSISTENT_VOLUME_CLAIMS)
         size = {"storage": meta.spec(claim)["resources"]["requests"]["storage"]}

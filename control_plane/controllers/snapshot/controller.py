@@ -131,7 +131,7 @@ class SnapshotController(Controller):
             claims = (self._claims.get(key) or {} for key in _claim_keys(obj))
             return any(self._is_local(PVC_KEY_PREFIX, claim) for claim in claims)
         volume = self.informer(PERSISTENT_VOLUMES).get(str(meta.spec(obj).get("volumeName", "")))
-        return volume is not None and bool(storage.local_path_node(volume))
+        return volume is not None and storage.is_local_path(volume)
 
     # Snapshots
 

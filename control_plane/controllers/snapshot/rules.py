@@ -43,6 +43,8 @@ def new_content(snapshot: JsonObject, class_: JsonObject, volume: JsonObject) ->
 
     Raises ValueError if the volume has no driver, the class is for another driver, or its parameters are invalid.
     """
+    if storage.is_shared_local_path(volume):
+        raise ValueError("snapshots of ReadWriteMany and ReadOnlyMany local-path volumes are not supported")
     driver, handle = snapshots.driver_and_handle(volume)
     if not driver:
         raise ValueError(f"cannot find CSI PersistentVolumeSource for volume {meta.name(volume)}")

@@ -16,7 +16,7 @@ from argosy.deploy.faults.pods.selectors import POD_TYPES
 from argosy.deploy.faults.targets.pods import find_pods, is_label_selector
 
 PVC_TYPES: Final = ("pvc", "persistentvolumeclaim", "persistentvolumeclaims")
-SUPPORTED: Final = "only local-path PVCs and emptyDirs on disk can be corrupted"
+SUPPORTED: Final = "only local-path PVCs and emptyDirs on disk can be corrupted, and no PVC that nodes share"
 
 
 def build_corrupt_fault(cluster: LocalCluster, target: str, namespace: str, **settings: Any) -> Fault:

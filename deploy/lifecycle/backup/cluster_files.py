@@ -75,6 +75,11 @@ def node_disks(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str
     return _of_nodes(layout, config, "var")
 
 
+def has_shared_volumes(layout: Layout) -> bool:
+    """Return whether the directory that all nodes share holds anything."""
+    return os.path.isdir(layout.shared_volumes_dir) and bool(os.listdir(layout.shared_volumes_dir))
+
+
 def is_excluded(name: str) -> bool:
     """Return whether a path on a node's disk is left out of backups, because the node creates it again when it
     boots.

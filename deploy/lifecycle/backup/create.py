@@ -87,7 +87,7 @@ def create_backup(
     source = None
     if not config.etcd_servers and not (config.api_only and not member and launch.is_running(layout)):
         source = etcd_source.choose_source(layout, config, member, salvage=salvage)
-    with_disks = with_disks and bool(config.nodes)
+    with_disks = with_disks and (bool(config.nodes) or cluster_files.has_shared_volumes(layout))
     about = BackupMetadata(archive.FORMAT_VERSION, archive.argosy_version(), config.name, with_disks)
     about.template_format = template.format if template else 0
     about.empty_paths = template.empty_paths if template else unsaved_volumes.find_empty_paths(layout, config)

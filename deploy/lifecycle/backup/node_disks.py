@@ -1,7 +1,8 @@
 """Saves the nodes' disks as a crash of all nodes at one instant could have left them.
 
 Most files are copied while the pods run. The kubelets then freeze the pods, and the rest is copied. The disk of a
-node whose kubelet does not respond counts as saved only if nothing on it has changed during the copy.
+node whose kubelet does not respond counts as saved only if nothing on it has changed during the copy. The same
+goes for the volumes that all nodes share.
 """
 
 import contextlib
@@ -46,6 +47,10 @@ class NodeDisks:
             node: LiveTree(writer, name, folder, is_excluded)
             for node, name, folder in cluster_files.node_disks(layout, config)
         }
+        shared = layout.shared_volumes_dir
+        name = os.path.relpath(shared, layout.state_dir)
+        self._shared = [LiveTree(writer, name, shared, is_excluded)] if os.path.isdir(shared) else []
+        """The tree of the shared volumes, unless no node has booted with this release yet."""
         # Nodes outlive a supervisor that was killed.
         is_running = launch.is_running(layout) or cleanup.recorded_child_pids(layout)
         self._running = {node.name for node in config.nodes if is_running and not node.crashed} & self._trees.keys()
@@ -54,12 +59,13 @@ class NodeDisks:
         """Copy what can be copied while the pods run."""
         clock = RealClock()
         begun_s = clock.monotonic()
-        left_bytes = sum(tree.precopy() for tree in self._trees.values()) if self._running else 0
+        trees = [*self._trees.values(), *self._shared]
+        left_bytes = sum(tree.precopy() for tree in trees) if self._running else 0
         spent_s = clock.monotonic() - begun_s
         if left_bytes > SMALL_REST_BYTES or spent_s > SETTLE_S:
             # Much may have been written just before or during that pass, and have settled by the second.
             threading.Event().wait(max(0.0, SETTLE_S - spent_s))
-            for tree in self._trees.values():
+            for tree in trees:
                 tree.precopy()
 
     def finish(self, *, may_be_torn: bool) -> list[str]:
@@ -71,9 +77,11 @@ class NodeDisks:
         for _ in range(MAX_ATTEMPTS - 1):
             if changed:
                 threading.Event().wait(SETTLE_S)
-                for node in changed:
-                    self._trees[node].precopy()
-                changed = self._copy_frozen(changed)
+                # The pods of every node can write to a shared volume, so all of them are frozen again.
+                nodes = list(self._trees if cluster_files.has_shared_volumes(self._layout) else changed)
+                for tree in (*(self._trees[node] for node in nodes), *self._shared):
+                    tree.precopy()
+                changed = self._copy_frozen(nodes)
         problems = [
             f"kubelet of {node} does not respond, so its pods cannot be paused, and {path} keeps changing"
             for node, path in changed.items()
@@ -93,13 +101,14 @@ class NodeDisks:
         with contextlib.ExitStack() as stack:
             kubelets = {node: stack.enter_context(found) for node in running if (found := self._connect(node))}
             self._request(kubelets, protocol.FREEZE, protocol.FROZEN)
-            for node in kubelets:
-                trees[node].update()
+            for tree in (*(trees[node] for node in kubelets), *self._shared):
+                tree.update()
             self._request(kubelets, protocol.THAW, protocol.THAWED)
         unfrozen = [node for node in running if node not in kubelets]
         for node in unfrozen:
             trees[node].update()
-        return {node: path for node in unfrozen if (path := trees[node].find_change())}
+        changes = ((node, tree.find_change()) for node in unfrozen for tree in (*self._shared, trees[node]))
+        return {node: path for node, path in changes if path}
 
     def _connect(self, node: str) -> socket.socket | None:
         """Return a connection to a node's kubelet, or None if it does not respond."""

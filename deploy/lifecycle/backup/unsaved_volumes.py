@@ -114,7 +114,8 @@ def describe_backup(layout: Layout, config: ClusterConfig, *, with_disks: bool) 
         mounted = [mount.source for node in config.nodes for mount in node.mounts if not mount.read_only]
         return [_format_note(_MOUNTED, [f"any in {source}" for source in mounted])] if mounted else []
     # Without the API, only the names of the provisioned directories are known.
-    roots = (f"{disks.node_data_dir(layout, node.name)}/lib/local-path" for node in config.nodes)
+    roots = [f"{disks.node_data_dir(layout, node.name)}/lib/local-path" for node in config.nodes]
+    roots.append(layout.shared_volumes_dir)
     found = (name.split("_", 2) for root in roots for name in glob.glob("pvc-*_*_*", root_dir=root))
     names = sorted(f"PVC {namespace}/{claim}" for _, namespace, claim in found)
     return [_format_note(_NO_DISKS, [*names, "any hostPath and local volumes and snapshots"])]

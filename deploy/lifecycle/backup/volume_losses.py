@@ -115,20 +115,23 @@ def add_rules(layout: Layout, node: str, rules: Sequence[Rule]) -> None:
 
 
 def may_hold_volumes(layout: Layout, path: str) -> bool:
-    """Return whether a path that a user has given to `--accept-loss` is above or below the nodes' directories."""
-    given = _resolve(layout, path)
-    return given.is_relative_to(layout.nodes_dir) or Path(layout.nodes_dir).is_relative_to(given)
+    """Return whether a path that a user has given to `--accept-loss` is above or below a directory of volumes."""
+    given, tops = _resolve(layout, path), (layout.nodes_dir, layout.shared_volumes_dir)
+    return any(given.is_relative_to(top) or Path(top).is_relative_to(given) for top in tops)
 
 
 def accept_losses(layout: Layout, config: ClusterConfig, paths: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Give up a running cluster's lost volumes at or below these paths, and yield (path, volume's name) for each.
 
-    A volume's path is that of its node's directory, followed by its path in the node. Nothing is deleted. Raises
-    ApiError, NodeError, OSError or ValueError.
+    A volume's path is that of its node's directory, followed by its path in the node. A shared volume also has its
+    path on the host. Nothing is deleted. Raises ApiError, NodeError, OSError or ValueError.
     """
     for node, item in find_lost(layout, config, read_volumes(layout, config)):
-        place = Path(layout.node_dir(node) + item.data.path)
-        if not (matching := [path for path in paths if place.is_relative_to(_resolve(layout, path))]):
+        places = [Path(layout.node_dir(node) + item.data.path)]
+        if storage.is_shared_local_path(item.owner):
+            places.append(Path(layout.shared_volumes_dir, os.path.basename(item.data.path)))
+        matching = [path for path in paths if any(each.is_relative_to(_resolve(layout, path)) for each in places)]
+        if not matching:
             continue
         if item.data.needs_directory:
             # The mode is the provisioner's, which lets any user of a container write.

@@ -34,6 +34,7 @@ _IMAGE_FILES: Final = ("*/*.db", "*.content/blobs", "*.snapshotter.*/snapshots/*
 def record_stop(layout: Layout, config: ClusterConfig) -> None:
     """List the files of a cluster whose processes have all exited. Raises OSError."""
     sizes = dict(_list_files([layout.registry_dir]))
+    sizes |= dict.fromkeys(glob.glob(f"{glob.escape(layout.shared_volumes_dir)}/pvc-*"), _ANY_SIZE)
     for node in config.nodes:
         if not node.disk_bytes and not node.leaving:  # A disk is not mounted yet when the list is read.
             var = glob.escape(disks.node_data_dir(layout, node.name))

@@ -7,7 +7,7 @@ import pytest
 
 from argosy._base.files.open_files import sync_file_system
 from argosy.node_agent.machine.files import NodeFiles
-from argosy.node_agent.volumes.local_path import LocalVolumeDirectory
+from argosy.node_agent.volumes.local.directory import LocalVolumeDirectory
 from tests.unit.small_disk import cut_power, own_disk
 
 

@@ -225,7 +225,10 @@ PERSISTENT_VOLUME = Kind(
     prepare_update=preserve_status,
     prepare_status_update=prepare_status_update,
     delete_returns_object=True,
-    fields={storage.PV_NODE_FIELD: storage.local_path_node},
+    fields={
+        storage.PV_NODE_FIELD: storage.local_path_node,
+        storage.PV_SHARED_FIELD: lambda volume: "true" if storage.is_shared_local_path(volume) else "false",
+    },
     columns=(
         columns.text_column("Capacity", "spec", "capacity", "storage", description="Storage capacity of the volume."),
         columns.computed_column(

@@ -10,7 +10,7 @@ from typing import Final
 from argosy._kube import versions
 from argosy._kube.kinds.pod.api_references import get_referenced_names
 from argosy._kube.objects import load_balancer, meta, snapshots
-from argosy._kube.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD, local_path_node
+from argosy._kube.objects.storage import PV_NODE_FIELD, PV_SHARED_FIELD, SELECTED_NODE_FIELD, is_managed_by_node
 from argosy._kube.objects.types import JsonObject
 from argosy._kube.scheduling.devices import claims
 from argosy.control_plane.apiserver.access.auth import policy_rules
@@ -172,15 +172,18 @@ class NodeAuthorizer:
     def _volume(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Authorize a node's request for PersistentVolumes.
 
-        A node may read the volumes of its pods, and manage the volumes on its local disk. Admission restricts which
-        volumes it can create and change.
+        A node may read the volumes of its pods, and manage those on its local disk and those that all nodes share.
+        Admission restricts which volumes it can create and change.
         """
-        if action.verb in ("list", "watch") and exact_selector_value(action.field_selector, PV_NODE_FIELD) == node:
+        if action.verb in ("list", "watch") and (
+            exact_selector_value(action.field_selector, PV_NODE_FIELD) == node
+            or exact_selector_value(action.field_selector, PV_SHARED_FIELD) == "true"
+        ):
             return AuthzDecision(True)
         if action.verb == "create" and not action.name:
             return AuthzDecision(True)
         found = self._volumes.get(action.name) if action.name else None
-        if found is not None and local_path_node(found.obj) == node and action.verb in ("get", "update", "delete"):
+        if found is not None and is_managed_by_node(found.obj, node) and action.verb in ("get", "update", "delete"):
             return AuthzDecision(True)
         if action.verb != "get" or not action.name:
             return AuthzDecision(False, "can only get individual resources of this type")

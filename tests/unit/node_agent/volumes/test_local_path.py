@@ -1,18 +1,20 @@
 """Tests for the local-path provisioner, which creates volumes on the node's disk."""
 
+import asyncio
 import os
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from argosy._base.tasks import background
 from argosy._kube.objects import meta, storage
 from argosy._kube.objects.types import JsonObject
 from argosy.node_agent.hollow.nodes import build_hollow_provisioner
+from argosy.node_agent.volumes.local.directory import LocalVolumeDirectory
 from argosy.node_agent.volumes.local_path import (
     FINALIZER,
     LocalPathProvisioner,
-    LocalVolumeDirectory,
     UnsupportedFeature,
     check_supported,
     single_node_scope,
@@ -66,6 +68,16 @@ def test_unsupported_pvc_options_are_rejected(spec: JsonObject, fields: JsonObje
     check_supported({"spec": {"accessModes": ["ReadWriteOnce"]}}, {"provisioner": "x"})
 
 
+def test_a_shared_volume_has_no_data_source_or_mount_options() -> None:
+    spec = {"accessModes": ["ReadOnlyMany"]}
+    check_supported({"spec": spec}, {}, can_share=True)
+    with pytest.raises(UnsupportedFeature, match="mountOptions are not supported with the access mode ReadOnlyMany"):
+        check_supported({"spec": spec}, {"mountOptions": ["ro"]}, can_share=True)
+    clone = {"spec": spec | {"dataSource": {"kind": "PersistentVolumeClaim", "name": "a"}}}
+    with pytest.raises(UnsupportedFeature, match="a data source is not supported"):
+        check_supported(clone, {}, can_share=True)
+
+
 async def run_inline(work: Callable[[], None]) -> None:
     """The simulator has no threads."""
     work()
@@ -97,7 +109,7 @@ async def test_a_node_makes_and_removes_the_volumes_of_its_claims(cluster: Clust
     assert FINALIZER in meta.finalizers(volume)
     assert meta.spec(volume)["nodeAffinity"] == storage.local_node_affinity("node-1")
     assert len(await cluster.list(PVS)) == 1
-    assert (await cluster.events("ProvisioningFailed"))[0].endswith("ReadWriteOncePod are supported")
+    assert (await cluster.events("ProvisioningFailed"))[0].count("ReadWriteMany needs a directory that all nodes")
     (path / "file").write_text("x")
     # A deleted PV remains while it is bound, and its directory is removed before the object.
     await cluster.delete(PVS, meta.name(volume))
@@ -107,6 +119,39 @@ async def test_a_node_makes_and_removes_the_volumes_of_its_claims(cluster: Clust
     await cluster.settle()
     assert not path.exists()
     assert await cluster.list(PVS) == []
+
+
+@scene(run)
+async def test_the_other_nodes_reclaim_a_shared_volume_of_a_node_that_is_gone(
+    cluster: Cluster, *, tmp_path: Path
+) -> None:
+    def start(node: str) -> asyncio.Task:
+        own = LocalVolumeDirectory(str(tmp_path / node))
+        shared = LocalVolumeDirectory(str(tmp_path / "shared"), str(tmp_path / node / "shared"))
+        provisioner = LocalPathProvisioner(
+            single_node_scope(node), own, cluster.host, cluster.client, run_inline, shared=shared
+        )
+        return cluster.start(provisioner.run())
+
+    cluster.start_controllers(*NAMES)
+    (tmp_path / "shared").mkdir()
+    first, *_ = map(start, ("node-1", "node-2", "node-3"))
+    for name in ("deleted", "retained"):
+        await cluster.create(PVCS, new_claim(name, storageClassName="local-path", accessModes=["ReadWriteMany"]))
+        await cluster.patch(PVCS, f"default/{name}", selected_node_patch("node-1"))
+    await cluster.settle()
+    cluster.tasks.remove(first)
+    await background.cancel_and_wait(first)
+    deleted, retained = sorted(await cluster.list(PVS), key=storage.bound_pvc_key)
+    assert storage.is_shared_local_path(deleted) and meta.status(deleted)["phase"] == "Bound"
+    assert len(os.listdir(tmp_path / "shared")) == 2
+    await cluster.patch(PVS, meta.name(retained), {"spec": {"persistentVolumeReclaimPolicy": "Retain"}})
+    for name in ("deleted", "retained"):
+        await cluster.delete(PVCS, f"default/{name}")
+    await cluster.delete(PVS, meta.name(retained))
+    await cluster.settle()
+    assert await cluster.list(PVS) == []
+    assert list((tmp_path / "shared").iterdir()) == [Path(storage.path_on_node(retained))]
 
 
 @scene(run)

@@ -42,20 +42,28 @@ class NodeVolumeRestrictions:
             if problem:
                 raise attributes.forbidden_error(problem)
             return
-        if attributes.subresource or storage.local_path_node(old) != node:
+        if attributes.subresource or not storage.is_managed_by_node(old, node):
             raise attributes.forbidden_error(f'node "{node}" can only modify PersistentVolumes on its own disk')
         if attributes.operation is AdmissionOperation.UPDATE and not _only_fewer_finalizers(new, old):
             raise attributes.forbidden_error(f'node "{node}" can only remove finalizers of a PersistentVolume')
 
     def _pv_creation_error(self, node: str, volume: JsonObject) -> str:
         spec = meta.spec(volume)
-        if storage.local_path_node(volume) != node or storage.volume_source_names(spec) != ["local"]:
+        is_shared = storage.is_shared_local_path(volume)
+        is_own = storage.local_path_node(volume) == node and storage.volume_source_names(spec) == ["local"]
+        if not is_own and not is_shared:
             return f'node "{node}" can only create PersistentVolumes on its own disk'
         reference = spec.get("claimRef") or {}
         found = self._claims.get(f"{reference.get('namespace', '')}/{reference.get('name', '')}")
         claim = found.obj if found is not None else {}
         if not reference.get("uid") or meta.uid(claim) != reference["uid"] or storage.selected_node(claim) != node:
             return f'node "{node}" can only create PersistentVolumes for PVCs that are scheduled to it'
+        # Pods mount a shared volume on other nodes too, so its creator must not choose the path.
+        source = storage.shared_volume_source(
+            f"{storage.SHARED_VOLUMES_DIR}/{storage.local_path_directory_name(claim)}"
+        )
+        if is_shared and not (storage.allows_multi_attach(claim) and spec["hostPath"] == source["hostPath"]):
+            return f'node "{node}" can only create a shared PersistentVolume in the directory of a shared PVC'
         name = storage.pv_class_name(volume)
         if meta.name(volume) != f"pvc-{meta.uid(claim)}" or name != storage.pvc_class_name(claim):
             return f'node "{node}" can only create a PersistentVolume whose name and storage class match its PVC'

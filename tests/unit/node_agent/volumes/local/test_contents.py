@@ -16,8 +16,9 @@ from argosy._sdk.resource import Resource
 from argosy.control_plane.apiserver.state.request import User
 from argosy.node_agent.volumes.local import tree_copy
 from argosy.node_agent.volumes.local.copier import VolumeCopier
+from argosy.node_agent.volumes.local.directory import LocalVolumeDirectory
 from argosy.node_agent.volumes.local.freezer import PodFreezer
-from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolumeDirectory, single_node_scope
+from argosy.node_agent.volumes.local_path import LocalPathProvisioner, single_node_scope
 from tests.support.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.snapshot.objects import (

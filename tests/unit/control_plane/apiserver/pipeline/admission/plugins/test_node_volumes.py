@@ -54,3 +54,28 @@ async def test_node_may_create_only_the_pvs_that_its_pvcs_request(api) -> None:
     await volumes.update(fewer)
     await volumes.delete(meta.name(made))
     assert (await api.client().resource("", "v1", "persistentvolumes").list()).items == []
+
+
+@scene("with_api")
+async def test_a_shared_pv_has_a_fixed_path_and_any_node_reclaims_it_once_it_is_released(api) -> None:
+    admin, wanted = api.client(), make_pvc("many", "n1")
+    wanted["spec"]["accessModes"] = ["ReadWriteMany"]
+    many = await admin.persistentvolumeclaims.create(wanted)
+    once = await admin.persistentvolumeclaims.create(make_pvc("once", "n1"))
+    local = await admin.storageclasses.get("local-path")
+    maker, other = (api.client(f"system:node:{node}", "system:nodes").persistentvolumes for node in ("n1", "n2"))
+
+    def build(claim: JsonObject) -> JsonObject:
+        path = f"{storage.SHARED_VOLUMES_DIR}/{storage.local_path_directory_name(claim)}"
+        return build_persistent_volume({**claim, "spec": many["spec"]}, local, "n1", path)
+
+    await assert_forbidden(maker.create(build_persistent_volume(many, local, "n1", "/etc")), "of a shared PVC")
+    await assert_forbidden(maker.create(build(once)), "of a shared PVC")
+    await assert_forbidden(other.create(build(many)), "scheduled to it")
+    name = meta.name(await maker.create(build(many)))
+    await admin.persistentvolumes.patch(name, {"status": {"phase": "Bound"}}, subresource="status")
+    assert [meta.name(each) for each in (await other.list(fields=f"{storage.PV_SHARED_FIELD}=true")).items] == [name]
+    await assert_forbidden(other.list(fields=f"{storage.PV_SHARED_FIELD}=false"))
+    await assert_forbidden(other.delete(name))
+    await admin.persistentvolumes.patch(name, {"status": {"phase": "Released"}}, subresource="status")
+    assert meta.is_deleting(await other.delete(name))
