@@ -44,3 +44,16 @@ KubernetesVersionOption = Annotated[
 FeatureGatesOption = Annotated[
     list[str] | None, typer.Option(help="Feature gates of all components, as NAME=true,NAME=false. Can be repeated.")
 ]
+NodeLabelsOption = Annotated[
+    list[str] | None, typer.Option("--node-label", help="Label to put on the Node, as KEY=VALUE. Can be repeated.")
+]
+NodeTaintsOption = Annotated[
+    list[str] | None,
+    typer.Option("--node-taint", help="Taint to put on the Node, as KEY=VALUE:EFFECT. Can be repeated."),
+]
+NodeMountsOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--node-mount", help="Host path to mount in the node, as HOST_PATH:NODE_PATH[:ro]. Can be repeated."
+    ),
+]

@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from argosy._base.well_known import cluster_name_flag
-from argosy.cli.cluster_flags import KubeletConfigOption
-from argosy.cli.machines.node_options import NodeLabelsOption, NodeMountsOption, NodeTaintsOption
+from argosy.cli.cluster_flags import KubeletConfigOption, NodeLabelsOption, NodeMountsOption, NodeTaintsOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, enter_cluster
 from argosy.cli.progress import Progress
 from argosy.deploy.startup.settings import kubelet_file

@@ -1,4 +1,4 @@
-"""Node flags of `argosy node add` and `argosy join`. `argosy token create` passes most on in a startup script."""
+"""Node flags of `argosy join`, most of which `argosy token create` also passes on in a startup script."""
 
 from typing import Annotated
 
@@ -7,19 +7,6 @@ import typer
 IgnoreFirewallOption = Annotated[
     bool,
     typer.Option("--ignore-firewall", help="Start even if this machine's firewall blocks the cluster's traffic."),
-]
-NodeLabelsOption = Annotated[
-    list[str] | None, typer.Option("--node-label", help="Label to put on the Node, as KEY=VALUE. Can be repeated.")
-]
-NodeTaintsOption = Annotated[
-    list[str] | None,
-    typer.Option("--node-taint", help="Taint to put on the Node, as KEY=VALUE:EFFECT. Can be repeated."),
-]
-NodeMountsOption = Annotated[
-    list[str] | None,
-    typer.Option(
-        "--node-mount", help="Host path to mount in the node, as HOST_PATH:NODE_PATH[:ro]. Can be repeated."
-    ),
 ]
 CloudOption = Annotated[
     str,

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.cli import cluster_flags
 from argosy.cli.machines import node_options
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
 
@@ -54,8 +55,8 @@ def create_token(
         ),
     ] = "",
     metadata_url: node_options.MetadataUrlOption = "",
-    node_label: node_options.NodeLabelsOption = None,
-    node_taint: node_options.NodeTaintsOption = None,
+    node_label: cluster_flags.NodeLabelsOption = None,
+    node_taint: cluster_flags.NodeTaintsOption = None,
 ) -> None:
     """Create a token and print the join command."""
     from argosy._servers.lookup import instance_metadata
