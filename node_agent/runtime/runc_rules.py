@@ -78,6 +78,8 @@ async def _find_missing_mount_point(mounts: Sequence[Mount]) -> str:
 
 def _is_missing(base: str, relative: str) -> bool:
     """Return whether `relative` would have to be created on the filesystem of the directory `base` itself."""
+    if not os.path.lexists(base):  # The runtime is about to create this hostPath, and it will be empty.
+        return True
     device, path = os.stat(base).st_dev, base
     for part in filter(None, relative.split("/")):
         path = os.path.join(path, part)
