@@ -127,11 +127,11 @@ def _stream_archive(images: Sequence[ArchivedImage], without: Collection[str]) -
     """
     from argosy.deploy.images import archive_blobs
 
-    blobs = [blob for image in images for blob in image.build.blobs if blob.digest not in without]
+    blobs = {blob.digest: blob for image in images for blob in image.build.blobs if blob.digest not in without}
 
     def feed() -> None:
         with contextlib.suppress(BrokenPipeError), open(writer, "wb") as stream:  # ctr reports why it stopped reading
-            archive_blobs.write_archive([image.descriptor for image in images], blobs, stream)
+            archive_blobs.write_archive([image.descriptor for image in images], blobs.values(), stream)
 
     reader, writer = os.pipe()
     with ThreadPoolExecutor(max_workers=1) as pool:

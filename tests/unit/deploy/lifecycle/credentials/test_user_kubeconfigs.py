@@ -35,9 +35,7 @@ def test_kubeconfig_path_list_is_resolved_as_kubectl_does(tmp_path: Path) -> Non
 
 
 def test_stale_kubectl_discovery_cache_is_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        user_kubeconfigs, "build_admin_kubeconfig", lambda name, server, layout: build_kubeconfig(name)
-    )
+    monkeypatch.setattr(user_kubeconfigs, "build_admin_kubeconfig", lambda name, *_: build_kubeconfig(name))
     monkeypatch.setattr(user_kubeconfigs, "write_private", lambda *_: None)
     cache = tmp_path / ".kube" / "cache" / "discovery"
     for name in ("127.0.0.1_6443", "127.0.0.1_6444"):
