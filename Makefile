@@ -5,7 +5,7 @@ PYTHON ?= python$(PYTHON_VERSION)
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: help up down quick test test-slow release-check test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike clean
+.PHONY: help up down quick test test-slow release-check test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture exam bench spike clean
 .PHONY: deps deps-check deps-test deps-unit lock
 
 deps: ## Install everything that the tests need (the default target).
@@ -85,6 +85,10 @@ soak-shards: ## List the shards of `make soak`.
 # Run it again to resume after an interruption or a fix. To start over with new seeds: make release-check FRESH=1
 release-check: deps ## Sample the long tests before a release; about 90 minutes.
 	$(BIN)/python -m tests.runner.release_check $(if $(FRESH),--fresh)
+
+# Run it again to resume. A part of it: make exam ARGS="--app django --sort program". docs/internals/exam.md has more.
+exam: deps ## Grade `argosy check` on correct and faulty applications; about an hour.
+	$(BIN)/python -m tests.exam $(ARGS)
 
 # Slow results do not fail this target.
 bench: deps ## Run the benchmarks and compare with similar tools.

@@ -16,6 +16,7 @@ SLOW_FILES = ROOT / "tests/slow_files.txt"
 MAX_SHORT_CPU_S = 1.5
 """A file of unit tests that takes more is slow."""
 SHORT_TESTS = (
+    "tests/exam/",
     "tests/sim/test_world.py::test_seed[84831]",
     "tests/e2e/workloads/test_demo.py",
     "tests/e2e/workloads/test_daemonset.py",

@@ -8,7 +8,7 @@ CORE_TEST_DIRS = ("tests/unit/control_plane", "tests/unit/etcd", "tests/unit/arg
 """These are chosen so that the two sessions of unit tests end at about the same time."""
 UNIT_SESSIONS = {
     "core": (*CORE_TEST_DIRS, "tests/conformance"),
-    "rest": ("tests/unit", *(f"--ignore={path}" for path in CORE_TEST_DIRS), "tests/sim", "tests/page"),
+    "rest": ("tests/unit", *(f"--ignore={path}" for path in CORE_TEST_DIRS), "tests/sim", "tests/page", "tests/exam"),
 }
 QUEUE_SESSIONS = {"e2e-1": ("tests/e2e",), "e2e-2": ("tests/e2e", "-m", "not three_members")}
 """These share one queue. The second one's shared cluster has a single etcd member, which saves CPU time. `make test`
@@ -64,7 +64,7 @@ SOAK_GROUPS = (
     # Odd seeds of the reconfiguration test take longer, and an odd number of parts spreads them evenly.
     SoakGroup("etcd", ("tests/unit/etcd", "tests/conformance"), parts=7),
     SoakGroup("control-plane", ("tests/unit/control_plane",), parts=3),
-    SoakGroup("unit", ("tests/unit", "tests/sim", "tests/page"), parts=2),
+    SoakGroup("unit", ("tests/unit", "tests/sim", "tests/page", "tests/exam"), parts=2),
 )
 """A file belongs to the first group that contains it. Tests that build on each other need a group of one part."""
 UPSTREAM_GROUP = SoakGroup("kube-apiserver", ("tests/e2e",))

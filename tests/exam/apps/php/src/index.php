@@ -1,0 +1,4 @@
+<?php
+usleep(50000);
+header('Content-Type: application/json');
+echo json_encode(['tea', 'coffee']);

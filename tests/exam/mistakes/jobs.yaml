@@ -1,0 +1,122 @@
+# Mistakes that lose or repeat acknowledged work.
+acknowledges-early:
+  about: The worker removes a job from the queue before it does the work.
+  finds: [job-lost-with-worker deployment/worker]
+  only: [pod-kill:worker]
+  options: [--recovery-timeout=12s]
+  apps:
+    ruby:
+      replace:
+        worker.rb:
+          "    ship(key)\n": ""
+          "key = $1', key)\n": "key = $1', key)\n    sleep 0.3\n    ship(key)\n"
+    celery:
+      replace:
+        shop.py: {task_acks_late=True: task_acks_late=False, time.sleep(0.1): time.sleep(0.7)}
+responds-before-storing:
+  about: The server responds first, and stores the order in a thread.
+  finds: [accepted-before-stored]
+  only: [pod-kill:web]
+  options: [--recovery-timeout=12s]
+  replace:
+    web.ru:
+      "    Database.query('INSERT": "    Thread.new do\n    sleep 1.5\n    Database.query('INSERT"
+      "    [202, ": "    Thread.current[:database].close\n    end\n    [202, "
+  apps: {ruby: {}}
+producer-drops-errors:
+  about: The server acknowledges an order that it could not queue.
+  finds: [dropped-on-error]
+  options: [--outage=4s, --recovery-timeout=12s]
+  apps:
+    ruby:
+      only: [dependency-refuses:postgres]
+      replace:
+        web.ru: {"DO NOTHING', key)": "DO NOTHING', key) rescue nil"}
+    celery:
+      only: [dependency-refuses:rabbitmq]
+      options: [--recovery-timeout=20s]
+      replace:
+        shop.py:
+          "    ship.apply_async([order], confirm_timeout=4)": |2
+                try:
+                    ship.apply_async([order], confirm_timeout=4)
+                except Exception as error:
+                    web.logger.warning(error)
+worker-stops-after-error:
+  about: The worker's loop ends at its first error, while its process lives on.
+  finds: [consumer-stopped deployment/worker]
+  only: [dependency-refuses:postgres]
+  options: [--outage=4s, --recovery-timeout=12s, --timeout=2s]
+  replace:
+    worker.rb: {"    sleep 0.5": "    sleep 0.5 until stopping"}
+  apps: {ruby: {}}
+worker-skips-backlog:
+  about: A new worker begins with the newest job, and so skips those that were waiting.
+  finds: [job-lost-at-start deployment/worker]
+  only: [rollout:worker]
+  options: [--recovery-timeout=12s]
+  values: {workloads: {worker: {spec: {strategy: {type: Recreate, rollingUpdate: null}}}}}
+  replace:
+    worker.rb: {"stopping = false": "sleep 2\nDatabase.query('DELETE FROM orders')\nstopping = false"}
+  apps: {ruby: {}}
+takes-jobs-while-starting:
+  about: A server that is still starting takes jobs, which it cannot handle yet.
+  finds: [job-lost-at-start]
+  only: [rollout:web]
+  options: [--recovery-timeout=12s]
+  replace:
+    web.ru: {"run Web": "60.times { Database.query('DELETE FROM orders') && sleep(0.05) }\nrun Web"}
+  apps: {ruby: {}}
+error-reply-counts-as-done:
+  about: The worker takes any response of the carrier for success.
+  finds: [dropped-on-error deployment/worker]
+  # No scenario makes a dependency reply with an error yet. Add the one that does.
+  only: [dependency-refuses:carrier]
+  options: [--outage=4s, --recovery-timeout=15s]
+  replace:
+    worker.rb: {".value # This raises unless the status is 2xx.": ""}
+  apps: {ruby: {}}
+every-job-runs-twice:
+  about: Both workers take the same orders, and the carrier gets no idempotency key.
+  finds: [repeated-work deployment/worker]
+  only: [rollout:worker]
+  replace:
+    worker.rb: {"now() + interval '8 seconds'": due, ", 'Idempotency-Key' => key": ""}
+    carrier.ru: {sleep 0.05: sleep 0.12}
+  apps: {ruby: {}}
+pending-looks-done:
+  about: The worker never ships anything, and the status page returns 202 for an order that is pending.
+  finds: [consumer-stopped deployment/worker]
+  options: [--recovery-timeout=12s]
+  apps:
+    ruby:
+      only: [scale-down:web]
+      replace:
+        web.ru: {"[404, 'pending']": "[202, 'pending']"}
+        worker.rb: {"    ship(key)\n": ""}
+    celery:
+      only: [scale-down:api]
+      replace:
+        shop.py: {'("pending", 404)': '("pending", 202)', 'store.set(f"shipped:': 'store.set(f"shiped:'}
+store-does-not-persist:
+  about: Redis has a PVC, but writes nothing to it.
+  finds: [unsynced-data-lost statefulset/redis]
+  only: [dependency-restarts:redis]
+  options: [--recovery-timeout=12s]
+  replace:
+    redis.yaml: {'--appendonly, "yes"': '--save, ""'}
+  apps: {celery: {}}
+data-in-the-pod:
+  about: The server keeps its orders in a directory of its pod.
+  finds: [data-lost-with-pod]
+  only: [rollout]
+  options: [--recovery-timeout=12s]
+  requests: ["--request=POST ingress/web/{key}", "--eventually=GET ingress/web/{key}"]
+  workload: {spec: {replicas: 1}}
+  replace:
+    index.php:
+      "usleep(50000);": |
+        $order = '/tmp/order-' . basename($_SERVER['DOCUMENT_URI']);
+        if ($_SERVER['REQUEST_METHOD'] === 'POST') touch($order);
+        if (!file_exists($order)) http_response_code(404);
+  apps: {php: {}}
