@@ -17,7 +17,7 @@ _NOT_COPIED: Final = shutil.ignore_patterns(".git", ".venv", "venv", "vendor", "
 
 def list_missing(chart: Path) -> dict[str, Path | None]:
     """Return each dependency that the chart's `charts` directory lacks, with its directory if it is a local one."""
-    present = {_read(file).get("name") for file in chart.glob(f"charts/*/{CHART_FILE}")}
+    present = {read_mapping(file).get("name") for file in chart.glob(f"charts/*/{CHART_FILE}")}
     present |= {re.sub(r"(-v?\d+\.\d.*)?\.tgz", "", file.name) for file in chart.glob("charts/*.tgz")}
     missing = {}
     for each in (each for name in _DEPENDENCY_FILES for each in _list_dependencies(chart / name)):
@@ -57,7 +57,7 @@ def copy_complete(chart: Path, target: Path, depth: int = 0) -> None:
     for file in (target / name for name in _DEPENDENCY_FILES):
         if listed := _list_dependencies(file):
             kept = [each for each in listed if str(each.get("name")) not in dropped]
-            file.write_bytes(yaml_io.dump(_read(file) | {"dependencies": kept}))
+            file.write_bytes(yaml_io.dump(read_mapping(file) | {"dependencies": kept}))
 
 
 def _list_dependencies(file: Path) -> list[JsonObject]:
@@ -66,13 +66,14 @@ def _list_dependencies(file: Path) -> list[JsonObject]:
 
 def read_list(file: Path, key: str) -> list[JsonObject]:
     """Return the entries of a list in one of Helm's files, or none if it cannot be read."""
-    listed = _read(file).get(key)
+    listed = read_mapping(file).get(key)
     return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []
 
 
-def _read(file: Path) -> JsonObject:
+def read_mapping(file: Path) -> JsonObject:
+    """Return the mapping in a YAML file, which is empty if the file cannot be read."""
     try:
         data = yaml_io.load(decode_for_search(file.read_bytes()))
     except yaml_io.YamlError, OSError:
-        return {}  # Helm reports it, unless the file is optional.
+        return {}  # Helm or kustomize reports it, unless the file is optional.
     return data if isinstance(data, dict) else {}

@@ -15,7 +15,7 @@ from argosy._base.cluster_environment import without_overrides
 from argosy._base.config_file.documents import iter_documents, parse_documents, read_text
 from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.errors import SetupError
-from argosy._faults.manifests import charts
+from argosy._faults.manifests import charts, kustomizations
 from argosy._kube import versions
 from argosy._kube.objects import meta
 from argosy._sdk.manifests import reading
@@ -41,14 +41,23 @@ def is_chart(path: Path) -> bool:
 def render(path: Path, helm_flags: Sequence[str] = (), cwd: Path | None = None) -> list[Manifest]:
     """Return the objects of a kustomization, a chart or plain manifests. Raises UserError or OSError."""
     if is_kustomization(path):
-        tool = ["kustomize", "build"] if find_tool("kustomize") else ["kubectl", "kustomize"]
-        helm = [f"--helm-command={found}", "--enable-helm"] if (found := find_tool("helm")) else []
-        return read_output([*tool, "--load-restrictor=LoadRestrictionsNone", *helm, str(path.absolute())], path)
+        return _render_kustomization(path)
     if not is_chart(path):
         return reading.read([str(path)])
     flags = ["--include-crds", "--namespace=default", f"--kube-version={versions.current().version}.0", *helm_flags]
     rendered = _render_chart(path, flags, cwd)
     return [item for item in rendered if "install" in meta.annotations(item.obj).get("helm.sh/hook", "install")]
+
+
+def _render_kustomization(path: Path) -> list[Manifest]:
+    tool = ["kustomize", "build"] if find_tool("kustomize") else ["kubectl", "kustomize"]
+    helm = [f"--helm-command={found}", "--enable-helm"] if (found := find_tool("helm")) else []
+    with kustomizations.mirror(path) as prefix:
+        copy = f"{prefix}{path.resolve()}"
+        try:
+            return read_output([*tool, "--load-restrictor=LoadRestrictionsNone", *helm, copy], path)
+        except SetupError as error:
+            raise SetupError(str(error).replace(prefix, "")) from None
 
 
 def _render_chart(chart: Path, flags: Sequence[str], cwd: Path | None) -> list[Manifest]:
