@@ -52,7 +52,7 @@ from typing import Final
 from argosy._base import portable_processes, syscalls
 from argosy._base.errors import UserError
 from argosy._base.files import mounts
-from argosy._base.processes import read_start_ticks
+from argosy._base.processes import read_start_ticks, read_stat
 from argosy.deploy.images.store import entries
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
@@ -66,6 +66,7 @@ from argosy.deploy.spec.ownership import Contents
 from argosy.deploy.spec.processes import is_supervisor
 
 KILL_TIMEOUT_S = 10.0
+KILL_ATTEMPTS: Final = 3
 REMOVABLE: Final = (Contents.CLUSTER, Contents.LEFTOVERS, Contents.DAMAGED)
 _RUNTIME_FILES: Final = ("supervisor.lock", "control.sock", "api.sock", "starting.json", "children.json")
 """Files that show a run directory to be a cluster's, even if its state directory is gone."""
@@ -176,12 +177,21 @@ def remove_processes_and_network(layout: Layout) -> None:
             cgroups.thaw(layout.cgroup)
         return not left
 
-    if not wait_until(gone, KILL_TIMEOUT_S):
+    # On a busy machine, one search can outlast the timeout, and what it has killed is then gone by the next.
+    if not any(wait_until(gone, KILL_TIMEOUT_S) for _ in range(KILL_ATTEMPTS)) and (
+        left := find_cluster_pids(layout)
+    ):
         raise CleanupError(
-            f"these processes did not exit: {', '.join(str(pid) for pid in find_cluster_pids(layout))}"
+            f"these processes did not exit, although they were killed: {', '.join(map(_name_process, left))}. "
+            f"This machine's load is {os.getloadavg()[0]:.1f}; try again"
         )
     if syscalls.IS_LINUX and os.geteuid() == 0:
         _remove_host_resources(layout)
+
+
+def _name_process(pid: int) -> str:
+    stat = read_stat(pid)
+    return f"{pid} ({stat.name}, in state {stat.state})" if stat.state else str(pid)
 
 
 def remove_empty_directories(layout: Layout) -> None:

@@ -154,8 +154,12 @@ def call_with_containerd(
         if os.path.exists(layout.hold_file(node)):
             heal = f"argosy chaos heal {node}{cluster_name_flag(layout.name)}"
             raise LaunchError(f"{node} is kept down by a fault; run `{heal}` first")
+        log = layout.log_file(f"{node}/containerd")
+        said = format_log_tail(log) if os.path.exists(log) else "It has not been started yet"
         raise LaunchError(
-            f"{node}: containerd does not respond{problem}: {format_log_tail(layout.log_file(node + '/containerd'))}"
+            f"{node}: containerd does not respond{problem}. This machine's load is {os.getloadavg()[0]:.1f} on "
+            f"{os.process_cpu_count()} CPUs; if that is high, allow more time with --wait. "
+            f"{said}"
         )
 
 
