@@ -18,7 +18,8 @@ from argosy._faults.check.options import Installation
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory
 from argosy._faults.check.temporary.stand_ins.nodes import Nodes, choose_nodes
 from argosy._faults.check.temporary.stand_ins.routes import list_addon_flags
-from argosy._faults.engine.changes.commands import run_command
+from argosy._faults.engine import machine
+from argosy._faults.engine.changes.running import Descendants, run_command
 from argosy._faults.engine.interrupt import Interrupt, poll
 from argosy._faults.report.progress import Progress
 from argosy._kube.objects.types import JsonObject
@@ -27,6 +28,9 @@ from argosy.deploy.spec.cluster import list_clusters
 from argosy.deploy.startup.settings.flag_values import MAX_NODE_CPUS, parse_node_size
 
 OUTPUT_LINES: Final = 8
+SECOND_START_S: Final = 300
+"""How long each step of a start may take after one start has failed."""
+MAX_REMOVALS: Final = 3
 ARGOSY: Final = (sys.executable, "-m", "argosy.cli")
 
 
@@ -67,9 +71,8 @@ class TemporaryCluster:
 
     async def run(self, purpose: str, *words: str) -> None:
         """Run a command. Raises FaultError or Interrupted."""
-        # If this process is killed, an `up` that went on could create the cluster after its removal.
-        tied = ["setpriv", "--pdeathsig=KILL", "--", *words]
-        running = background.spawn(run_command(tied, self.environment, OUTPUT_LINES), "installation")
+        call = run_command(words, self.environment, OUTPUT_LINES, Descendants.STAY)
+        running = background.spawn(call, "installation")
         try:
             await poll(running.done, math.inf, self.stop.is_set, functools.partial(self.show, purpose))
         finally:
@@ -82,7 +85,7 @@ class TemporaryCluster:
         self.progress.show(f"  waiting to {purpose}")
 
     async def start(self, shape: Shape, installation: Installation, mounts: Sequence[JsonObject]) -> None:
-        """Create the cluster. Raises FaultError or Interrupted."""
+        """Create the cluster, at the second attempt if need be. Raises FaultError, MachineTrouble or Interrupted."""
         file, nodes = self.directory / "cluster.yaml", shape.nodes
         atomic_file.write_unsynced(file, json.dumps(shape.build_file(mounts)).encode())
         flags = list(shape.addon_flags)
@@ -92,7 +95,22 @@ class TemporaryCluster:
             flags.append("--uplink")
         size = f"{len(nodes.labels)} nodes in {len(nodes.zones)} zones"
         self.progress.say(f"Starting the temporary cluster {self.name}, with {size}")
-        await self.run("start a cluster", *ARGOSY, "up", "--config", os.fspath(file), *flags)
+        up = functools.partial(self.run, "start a cluster", *ARGOSY, "up", "--config", os.fspath(file), *flags)
+        try:
+            await up()
+        except FaultError as error:
+            # `up` rejects a wrong configuration or an unfit machine before it creates anything. What fails later
+            # is slow, or has lost its port to another user's cluster, and a new cluster gets another port.
+            if not self.exists or machine.find_full_directory():
+                raise
+            self.progress.say(
+                f"Starting it once more, as this machine had trouble ({machine.describe_load()}): {error}"
+            )
+            await self.remove()
+            try:
+                await up(f"--wait={SECOND_START_S}s")
+            except FaultError as second:
+                raise machine.blame_machine(f"the cluster did not start in two attempts: {second}") from None
 
     @property
     def exists(self) -> bool:
@@ -101,9 +119,15 @@ class TemporaryCluster:
 
     async def remove(self) -> None:
         """Remove the cluster, if it exists."""
-        if self.exists:
-            self.progress.say(f"Removing the cluster {self.name}")
-            if problem := await run_command([*ARGOSY, "down", "--force"], self.environment):
-                self.progress.say(
-                    f"The cluster could not be removed: {problem}. Run `argosy down --name {self.name}`."
-                )
+        if not self.exists:
+            return
+        self.progress.say(f"Removing the cluster {self.name}")
+        for _ in range(MAX_REMOVALS):
+            down = [*ARGOSY, "down", "--force"]
+            problem = await run_command(down, self.environment, OUTPUT_LINES, Descendants.STAY)
+            if problem is None:
+                return
+        self.progress.say(
+            f"The cluster could not be removed from this machine ({machine.describe_load()}): {problem}. "
+            f"Run `argosy down --name {self.name}`."
+        )

@@ -15,7 +15,7 @@ from typing import Any, Final
 from argosy._base.errors import describe_error
 from argosy._base.files import atomic_file
 from argosy._base.host import real_host
-from argosy._faults.engine.changes.commands import run_command
+from argosy._faults.engine.changes.running import run_command
 from argosy._kube.objects import meta, storage
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client

@@ -10,6 +10,7 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._base.well_known import cluster_name_flag
+from argosy._faults.check.baseline import Unhealthy
 from argosy._faults.check.options import CheckOptions, Installation
 from argosy._faults.check.refusals import blame_refusals
 from argosy._faults.check.result import CheckResult
@@ -21,6 +22,7 @@ from argosy._faults.check.temporary.outbound import OutboundAccess
 from argosy._faults.check.temporary.sources import Sources
 from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, group_of, name_object
 from argosy._faults.check.temporary.stand_ins.volumes import SHARED_DIRECTORY
+from argosy._faults.engine import machine
 from argosy._faults.engine.interrupt import Interrupt
 from argosy._faults.report.progress import Progress
 from argosy._kube.objects import meta
@@ -104,7 +106,7 @@ class Installed:
         self._take_stock(sources, installer)
         if installation.setups:
             await installer.settling.await_pods()
-            self.values = await setup.run_setups(cluster, self.namespace, installation.setups)
+            self.values = await setup.run_setups(self._running, cluster, self.namespace, installation.setups)
 
     def _reject_early(self, sources: Sources) -> None:
         """Raise UserError for what can be known to fail without a cluster."""
@@ -131,7 +133,10 @@ class Installed:
         local = await given.find_local_images(sources.objects)
         if given.archives or local:
             cluster.progress.say(f"Loading {', '.join([*self._installation.images, *local])}")
-            await cluster.run("load the images", *ARGOSY, "image", "load", *given.archives, *local)
+            try:
+                await cluster.run("load the images", *ARGOSY, "image", "load", *given.archives, *local)
+            except FaultError as error:  # A busy machine's containerd may not respond in time.
+                raise machine.blame_machine(str(error)) if machine.is_overloaded() else error from None
             await stack.enter_async_context(given.watch(client))
         self._installer = Installer(cluster, client, sources, shared, self._options.recovery_timeout_s)
         return self._installer
@@ -215,7 +220,11 @@ async def install_on_temporary_cluster(
         try:
             try:
                 await installed.install()
-            except (UserError, ApiError) as error:
+            except (UserError, ApiError, OSError) as error:
+                if trouble := machine.find_trouble(error):
+                    raise Unhealthy(str(trouble)) from None
+                if isinstance(error, OSError) and not isinstance(error, UserError):
+                    raise
                 raise FaultError(await explain_error(installed, result, error)) from None
             yield installed
         finally:
@@ -228,4 +237,6 @@ async def install_on_temporary_cluster(
 async def explain_error(installed: Installed, result: CheckResult, error: Exception) -> str:
     """Return the message for an error that ends the check without a report."""
     text = await installed.explain(error.message if isinstance(error, ApiError) else str(error))
+    if machine.is_overloaded():
+        text += f"\nThis machine is also very busy: {machine.describe_load()}."
     return f"{text}\nLogs and a recording: {result.evidence}" if result.evidence else text

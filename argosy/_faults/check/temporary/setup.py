@@ -1,6 +1,9 @@
 """Runs the commands of `--setup`, and puts the values that they hand over into the requests."""
 
 import asyncio
+import contextlib
+import functools
+import itertools
 import math
 import re
 import shlex
@@ -8,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
+from urllib.parse import quote
 
 from argosy._base.config_file.documents import read_text
 from argosy._base.files.pipes import is_piped
@@ -15,8 +19,9 @@ from argosy._base.tasks import background
 from argosy._diagnosis.given_values import SETUP_VALUE, GivenValues
 from argosy._faults.check.options import CheckOptions
 from argosy._faults.check.temporary.cluster import TemporaryCluster
-from argosy._faults.engine.changes.commands import parse_step
+from argosy._faults.engine.changes.commands import UserCommand, parse_command
 from argosy._faults.engine.interrupt import poll
+from argosy._faults.engine.traffic import eventually
 from argosy._faults.engine.traffic.network.commands import run_in_cluster_network
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
@@ -24,6 +29,7 @@ from argosy.deploy.faults.fault import FaultError
 OUTPUT_VARIABLE: Final = "ARGOSY_OUTPUT"
 """Names the file to which a command appends lines of the form `NAME=VALUE`."""
 TIMEOUT_S: Final = 1800.0
+_URL_CHARACTERS: Final = "/%:@!$&'()*+,;=?[]"
 _LINE: Final = re.compile(r"\s*(\w+)\s*=(.*)")
 
 
@@ -38,33 +44,38 @@ def validate_setup(options: CheckOptions) -> None:
     """Raise FaultError for a mistake that would otherwise show only after the installation."""
     commands = options.installation.setups if options.installation else ()
     for each in commands:
-        parse_step(each, "--setup")
+        parse_command(each, "--setup")
     if not (wanted := list_wanted(options)):
         return
     if not commands:
         raise FaultError(f"{{setup.{min(wanted)}}} needs a --setup command that hands that value over")
-    files = (word.partition("@")[2] for each in options.requests for word in shlex.split(each))
+    files = (word.partition("@")[2] for each in options.requests for word in _split_request(each)[1])
     if piped := next((each for each in files if each == "-" or (each and is_piped(each))), None):
         raise FaultError(f"@{piped} is a pipe, but requests with values from --setup are read twice; pass a file")
 
 
-async def run_setups(cluster: TemporaryCluster, namespace: str, commands: Sequence[str]) -> dict[str, str]:
-    """Run the commands in order, and return their values. Raises UserError or Interrupted."""
+async def run_setups(
+    stack: contextlib.AsyncExitStack, cluster: TemporaryCluster, namespace: str, commands: Sequence[str | UserCommand]
+) -> dict[str, str]:
+    """Run the commands in order, and return their values. What they leave behind may serve until `stack` closes.
+
+    Raises UserError or Interrupted.
+    """
     (file := cluster.directory / "setup-output").touch()
     values: dict[str, str] = {}
-    for command in commands:
-        text = parse_step(command, "--setup").text
-        cluster.progress.say(f"Running {text}")
-        words = ["env", f"{OUTPUT_VARIABLE}={file}", *shlex.split(command)]
-        running = asyncio.ensure_future(run_in_cluster_network(cluster.name, namespace, words))
+    for command in (parse_command(each, "--setup") for each in commands):
+        cluster.progress.say(f"Running {command}")
+        run = run_in_cluster_network(cluster.name, namespace, command.words, {OUTPUT_VARIABLE: str(file)})
+        running = asyncio.ensure_future(stack.enter_async_context(run))
+        show = functools.partial(cluster.progress.show, f"  waiting for {command} to end")
         try:
-            if not await poll(running.done, TIMEOUT_S, cluster.stop.is_set, lambda: cluster.show("finish --setup")):
-                raise FaultError(f"--setup {text} has not ended after {math.ceil(TIMEOUT_S / 60)} minutes")
+            if not await poll(running.done, TIMEOUT_S, cluster.stop.is_set, show):
+                raise FaultError(f"--setup {command} has not ended after {math.ceil(TIMEOUT_S / 60)} minutes")
         finally:
             await background.cancel_and_wait(running)
         values |= read_values(file)  # Even a command that has failed may have printed them.
-        if problem := running.result():
-            raise FaultError(f"--setup {text} failed: {problem}")
+        if failure := running.result():
+            raise FaultError(f"--setup {command} failed: {failure}")
     return values
 
 
@@ -88,14 +99,49 @@ def fill_requests(options: CheckOptions, values: Mapping[str, str]) -> CheckOpti
     if missing := sorted(each for each in wanted if not values.get(each)):
         raise FaultError(f"--setup gave no value for {missing[0]}; append `{missing[0]}=VALUE` to ${OUTPUT_VARIABLE}")
 
-    def fill(text: str) -> str:
-        return SETUP_VALUE.sub(lambda match: values[match[1]], text)
-
-    def fill_words(text: str) -> str:
-        return shlex.join(map(fill, shlex.split(text))) if SETUP_VALUE.search(text) else text
-
-    requests, traffic = (list(map(fill_words, each)) for each in (options.requests, options.traffic))
-    headers = list(map(fill, options.headers))
+    requests = [_fill_request(each, values) for each in options.requests]
+    headers = [_fill(each, values) for each in options.headers]
+    commands = (parse_command(each, "--traffic") for each in options.traffic)
+    traffic = [replace(each, words=tuple(_fill(word, values) for word in each.words)) for each in commands]
     return replace(
         options, headers=headers, parsed_requests=parse_requests(requests, headers, traffic, options.protos)
     )
+
+
+def _fill(text: str, values: Mapping[str, str]) -> str:
+    return SETUP_VALUE.sub(lambda match: values[match[1]], text)
+
+
+def _fill_request(text: str, values: Mapping[str, str]) -> str:
+    """Return a request with its values. Its target is a URL, and only its options are quoted as in a shell."""
+    if not SETUP_VALUE.search(text):
+        return text
+    target, words = _split_request(text)
+    filled = []
+    for before, word in itertools.pairwise(["", *words]):
+        if before == eventually.FLAG:
+            filled.append(_fill_request(word, values))
+        elif word.startswith(attached := f"{eventually.FLAG}="):
+            filled.append(attached + _fill_request(word.removeprefix(attached), values))
+        else:
+            filled.append(_fill(word, values))
+    return f"{_fill_target(target, values)} {shlex.join(filled)}".rstrip()
+
+
+def _fill_target(target: str, values: Mapping[str, str]) -> str:
+    """Fill in a target. A value in a query is encoded whole, and one in a path may be a path that is encoded."""
+
+    def encode(match: re.Match[str]) -> str:
+        is_in_query = "?" in target[: match.start()]
+        return quote(values[match[1]], safe="" if is_in_query else _URL_CHARACTERS, errors="surrogateescape")
+
+    return SETUP_VALUE.sub(encode, target)
+
+
+def _split_request(text: str) -> tuple[str, list[str]]:
+    """Return a request's method and target as they are written, and the words of its options. Raises FaultError."""
+    target, *options = re.split(r"\s+(?=-)", text.strip(), maxsplit=1)
+    try:
+        return target, shlex.split("".join(options))
+    except ValueError as error:
+        raise FaultError(f"cannot read the options of a request: {str(error).lower()}") from None

@@ -1,14 +1,9 @@
-"""Parses and runs the user's steps, which are commands without a shell or Python functions."""
+"""Parses the user's commands, which run without a shell, and steps, which may also be Python functions."""
 
-import asyncio
-import contextlib
 import os
 import re
 import shlex
 import shutil
-import signal
-import subprocess
-import tempfile
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
@@ -16,15 +11,13 @@ from typing import Final
 from argosy._base.errors import describe_error
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.why.explanation import sanitize_line
+from argosy._faults.engine.changes.command_keeper import TERMINATION_S as TERMINATION_S
+from argosy._faults.engine.changes.running import run_command as run_command
 from argosy._faults.engine.user_code import call_function
 from argosy.deploy.faults.fault import FaultError
 
 StepSource = str | Sequence[str | os.PathLike[str]] | Callable[[], object]
 """A command line, a command's words, or a function."""
-MAX_OUTPUT_CHARS: Final = 2000
-MAX_SEARCHED_BYTES: Final = 256 << 10
-TERMINATION_S: Final = 10.0
-"""How long a command may take to clean up after each signal, as Helm and `argosy upgrade` do after SIGINT."""
 _SHELL_OPERATOR: Final = re.compile(r"&&|\|\||[;&|](?!\S)|(?<!\S)(?:2>&1|[12&]?>>?|[<|])")
 """Within a word, such as a URL, most of these characters are plain text."""
 _ESCAPE: Final = re.compile(r"\\(?:\r\n|.)", re.DOTALL)
@@ -163,41 +156,3 @@ async def _run_function(function: Callable[[], object]) -> str | None:
     except Exception as error:
         return sanitize_line(f"it raised {type(error).__name__}: {describe_error(error)}")
     return None
-
-
-async def run_command(words: Sequence[str], environment: Mapping[str, str], shown_lines: int = 1) -> str | None:
-    """Run a command, and return why it failed, if it did. It is ended if the caller is cancelled."""
-    # With a pipe, a child that the command leaves behind would delay its end.
-    with tempfile.TemporaryFile() as output:
-        try:
-            process = await asyncio.create_subprocess_exec(
-                *words,
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-                env=environment,
-                start_new_session=True,
-            )
-        except OSError as error:
-            return f"it could not start: {describe_error(error)}"
-        try:
-            code = await process.wait()
-        except asyncio.CancelledError:
-            await _terminate(process)
-            raise
-        output.seek(max(0, os.fstat(output.fileno()).st_size - MAX_SEARCHED_BYTES))
-        text = output.read(MAX_SEARCHED_BYTES).decode(errors="replace")
-    given = GivenValues()
-    given.hide_command(words)
-    # A value is redacted before the text is cut, because a part of it would not be recognized.
-    lines = given.redact(text)[-MAX_OUTPUT_CHARS:].strip().splitlines()
-    ending = f"it exited with code {code}" if code > 0 else f"signal {-code} ended it"
-    shown = "\n".join(map(sanitize_line, lines[-shown_lines:]))
-    return ": ".join(filter(None, [ending, shown])).rstrip(".") if code else None
-
-
-async def _terminate(process: asyncio.subprocess.Process) -> None:
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL):
-        with contextlib.suppress(ProcessLookupError, TimeoutError):
-            os.killpg(process.pid, number)
-            await asyncio.wait_for(process.wait(), TERMINATION_S)

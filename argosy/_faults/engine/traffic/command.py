@@ -9,7 +9,9 @@ from argosy._base.errors import describe_error
 from argosy._base.host import real_host
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.traffic.samples import Outcome, Via
+from argosy._faults.engine.changes.command_keeper import TERMINATION_S
 from argosy._faults.engine.changes.commands import UserCommand, format_step, parse_command
+from argosy._faults.engine.changes.running import Failure
 from argosy._faults.engine.evidence import CommandRun, Request
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Traffic
 from argosy._faults.engine.traffic.ledger import Ledger
@@ -36,7 +38,9 @@ class Command:
 
     def start(self, pace: Pace, name: str, on_sample: Callable[[Request], None]) -> Flow:
         """Begin to run it. This does not wait for the first run, which may be long."""
-        return _Runs(CommandHost(pace.cluster, pace.namespace, self.command.words, is_repeated=True), name, on_sample)
+        return _Runs(
+            CommandHost(pace.cluster, pace.namespace, self.command.words, {}, is_repeated=True), name, on_sample
+        )
 
     def format_for_replay(self, _given: GivenValues) -> str:
         """Return it with placeholders for the values that may be secret."""
@@ -49,7 +53,7 @@ class _Runs:
         self.services: tuple[str, ...] = ()
         self.in_flight: tuple[float, ...] = (real_host().clock.now(),)
         self.ledgers: Sequence[Ledger] = ()
-        self.slack_s = limit_run_s(None)
+        self.slack_s = limit_run_s(None) + 3 * TERMINATION_S
         self._has_passed = False
         self._thread = threading.Thread(target=self._read, name="argosy-traffic", daemon=True)
         self._thread.start()
@@ -64,7 +68,7 @@ class _Runs:
                 self._note(run)
         except FaultError as error:
             now_s = real_host().clock.now()
-            self._note(Run(now_s, now_s, f"it could not run: {describe_error(error)}"))
+            self._note(Run(now_s, now_s, Failure("could not run", describe_error(error))))
         self.in_flight = ()
 
     def _note(self, run: Run) -> None:
@@ -72,14 +76,24 @@ class _Runs:
         if run.ended_s is None:
             self.in_flight = (run.begun_s,)
             return
-        length_s = run.ended_s - run.begun_s
-        if not self._has_passed:
-            self._has_passed = run.problem is None
-            # The run that a fault has hit may go on until its limit, and the next one must then pass.
-            self.slack_s = limit_run_s(length_s) + 2 * length_s if self._has_passed else 2 * length_s
-        ending, _, output = (run.problem or "").removeprefix("it ").partition(": ")
-        outcome = Outcome.TIMED_OUT if run.has_timed_out else Outcome.UNEXPECTED if run.problem else Outcome.OK
+        length_s, failure = run.ended_s - run.begun_s, run.failure
+        outcome, ending, output = Outcome.OK, "", ""
+        if failure:
+            outcome = Outcome.TIMED_OUT if failure.has_timed_out else Outcome.UNEXPECTED
+            ending, output = failure.ending, failure.output
         self._on_sample(
             CommandRun(self._name, run.begun_s, length_s, ending, outcome=outcome, via=Via.SERVICE, output=output)
         )
+        # This follows the sample, because whoever stops waiting then looks for it.
+        if not self._has_passed:
+            self._has_passed = failure is None
+            self.slack_s = _allow_s(length_s, outcome)
         self.in_flight = ()
+
+
+def _allow_s(length_s: float, outcome: Outcome) -> float:
+    """Return how long to wait for a later run of a command that had not passed before this run."""
+    if outcome is Outcome.TIMED_OUT:
+        return 0.0  # A command that never ends is not waited for twice.
+    # The run that a fault has hit may go on until its limit, and the next one must then pass.
+    return 2 * length_s + (limit_run_s(length_s) if outcome is Outcome.OK else 0.0)

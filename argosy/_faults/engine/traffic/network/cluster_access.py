@@ -42,7 +42,7 @@ async def open_cluster_access(
         await cluster_ips.sync()
         translating = background.spawn_restarting(cluster_ips.run, "ClusterIPs")
         stack.push_async_callback(background.cancel_and_wait, translating)
-        _use_cluster_dns(config.cluster_dns, config.cluster_domain, namespace)
+        use_cluster_dns(config.cluster_dns, config.cluster_domain, namespace)
     except (netns.CommandError, OSError) as error:
         return (f"clients cannot resolve the cluster's names ({' '.join(describe_error(error).split())[:200]})",)
     return ()
@@ -54,7 +54,7 @@ async def _relay_api(config: ClusterConfig) -> asyncio.Server:
     return await relay.start_relay(LOOPBACK, config.port, RelayTarget(planes[0].ip, planes[0].port))
 
 
-def _use_cluster_dns(nameserver: str, domain: str, namespace: str) -> None:
+def use_cluster_dns(nameserver: str, domain: str, namespace: str) -> None:
     """Make this thread, and the threads and processes that it starts, resolve names as a pod does. Raises OSError.
 
     Drivers such as MongoDB's are given names by their servers, and native ones such as libpq ask the C library, which

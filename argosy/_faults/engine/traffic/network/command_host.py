@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-import itertools
+import os
 import sys
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
@@ -13,14 +13,15 @@ from argosy._base import cluster_environment
 from argosy._base.host import real_host
 from argosy._base.ip_families import IPV6
 from argosy._base.tasks import background
-from argosy._faults.engine.changes.commands import run_command
+from argosy._faults.engine.changes.running import Descendants, start_command
 from argosy._faults.engine.traffic.network.client_network import ClientNetwork
-from argosy._faults.engine.traffic.network.cluster_access import cover_file, open_cluster_access
+from argosy._faults.engine.traffic.network.cluster_access import cover_file, open_cluster_access, use_cluster_dns
 from argosy._faults.engine.traffic.network.commands import SHOWN_LINES, Order, Run, limit_run_s
 from argosy._faults.engine.traffic.network.routes import Destinations, list_route_hosts
 from argosy._faults.engine.user_code import confine_to_cluster
 from argosy._kube.objects.errors import ApiError
 from argosy._sdk.controllers.informer import InformerFactory
+from argosy._servers.lookup.service_lookup import ENDPOINT_SLICES
 from argosy.deploy.faults import rootless_helper
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.fault_objects import TIMEOUT_S, FaultObjects
@@ -40,8 +41,13 @@ def _run(layout: Layout, order: dict[str, Any]) -> None:
         raise FaultError(f"cluster {layout.name!r} runs on this machine's own network, so a command cannot join it")
     try:
         with confine_to_cluster(layout.name):
-            ClientNetwork(layout, has_ipv6=IPV6 in config.ip_families).enter()
-            asyncio.run(_serve(config, msgspec.convert(order, Order)))
+            wanted = msgspec.convert(order, Order)
+            if wanted.joined_pid:
+                with open(f"/proc/{wanted.joined_pid}/ns/net", "rb") as network:
+                    os.setns(network, os.CLONE_NEWNET)
+            else:
+                ClientNetwork(layout, has_ipv6=IPV6 in config.ip_families).enter()
+            asyncio.run(_serve(config, wanted))
     except (netns.CommandError, ApiError) as error:
         raise FaultError(f"cannot give a command access to the cluster: {error}") from None
 
@@ -51,8 +57,14 @@ async def _serve(config: ClusterConfig, order: Order) -> None:
         client = await stack.enter_async_context(FaultObjects.of_cluster(config.name).connect())
         stack.push_async_callback((informers := InformerFactory(client, real_host(), lean=True)).stop)
         async with asyncio.timeout(TIMEOUT_S):
-            for warning in await open_cluster_access(stack, informers, config, order.namespace):
-                raise FaultError(warning)
+            if order.joined_pid:  # That host already serves the API's address and the ClusterIPs.
+                use_cluster_dns(config.cluster_dns, config.cluster_domain, order.namespace)
+                informers.informer("", "v1", "services")
+                informers.informer(*ENDPOINT_SLICES)
+                informers.start()
+                await informers.wait_synced()
+            elif warnings := await open_cluster_access(stack, informers, config, order.namespace):
+                raise FaultError(warnings[0])
         for _ in range(PUBLISH_WAIT_S):  # A route that was just installed has no address yet.
             if all(each.address for each in await list_entries(client)) or not config.has_nginx:
                 break
@@ -60,10 +72,12 @@ async def _serve(config: ClusterConfig, order: Order) -> None:
         entries = await list_entries(client)
         with open("/etc/hosts", encoding="utf-8", errors="replace") as file:  # noqa: ASYNC230
             cover_file("/etc/hosts", list_route_hosts(entries) + file.read())
-        destinations = Destinations(informers, entries)
         is_closed = asyncio.Event()
         asyncio.get_running_loop().add_reader(sys.stdin, is_closed.set)
-        await background.wait_first(_repeat(order, destinations.list_services), _await_close(is_closed))
+        running = (
+            _repeat(order, Destinations(informers, entries).list_services) if order.is_repeated else _set_up(order)
+        )
+        await background.wait_first(running, _await_close(is_closed))
 
 
 async def _await_close(is_closed: asyncio.Event) -> None:
@@ -79,25 +93,33 @@ def _build_environment(given: Mapping[str, str]) -> dict[str, str]:
     return cluster_environment.without_overrides(direct) | cluster_environment.read_selection()
 
 
+def _report(run: Run) -> None:
+    rootless_helper.send(result=msgspec.to_builtins(run))
+
+
+async def _set_up(order: Order) -> None:
+    now, environment = real_host().clock.now, _build_environment(order.environment)
+    begun_s = now()
+    async with start_command(order.words, environment, SHOWN_LINES, Descendants.SERVE) as ended:
+        _report(Run(begun_s, now(), ended.failure, serving_pid=os.getpid() if ended.is_serving else None))
+        if ended.is_serving:
+            await asyncio.Event().wait()
+
+
 async def _repeat(order: Order, list_services: Callable[[], Awaitable[tuple[str, ...]]]) -> None:
     now, environment = real_host().clock.now, _build_environment(order.environment)
     usual_s: float | None = None
     passed = 0
     services: tuple[str, ...] = ()
-    for _ in itertools.count() if order.is_repeated else range(1):
-        begun_s, limit_s = now(), limit_run_s(usual_s)
-        rootless_helper.send(result=msgspec.to_builtins(Run(begun_s, services=services)))
-        try:
-            async with asyncio.timeout(limit_s if order.is_repeated else None) as timeout:
-                problem = await run_command(order.words, environment, SHOWN_LINES)
-        except TimeoutError:
-            problem = f"it was stopped after {limit_s:.0f} s"
-        ended_s = now()
-        if problem is None:
+    while True:
+        _report(Run(begun_s := now(), services=services))
+        async with start_command(order.words, environment, SHOWN_LINES, timeout_s=limit_run_s(usual_s)) as ended:
+            ended_s = now()
+        if ended.failure is None:
             usual_s, passed = usual_s or ended_s - begun_s, passed + 1
-        if order.is_repeated and passed <= MAX_TRACED_RUNS:
+        if passed <= MAX_TRACED_RUNS:
             services = await list_services()
-        rootless_helper.send(result=msgspec.to_builtins(Run(begun_s, ended_s, problem, timeout.expired(), services)))
+        _report(Run(begun_s, ended_s, ended.failure, services))
         await asyncio.sleep(begun_s + MIN_INTERVAL_S - now())
 
 
