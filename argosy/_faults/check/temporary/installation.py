@@ -10,7 +10,6 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._base.well_known import cluster_name_flag
-from argosy._faults.check.baseline import Unhealthy
 from argosy._faults.check.options import CheckOptions, Installation
 from argosy._faults.check.refusals import blame_refusals
 from argosy._faults.check.result import CheckResult
@@ -220,13 +219,14 @@ async def install_on_temporary_cluster(
         try:
             try:
                 await installed.install()
-            except (UserError, ApiError, OSError) as error:
-                if trouble := machine.find_trouble(error):
-                    raise Unhealthy(str(trouble)) from None
-                if isinstance(error, OSError) and not isinstance(error, UserError):
+            except (UserError, ApiError) as error:
+                if machine.find_trouble(error):
                     raise
                 raise FaultError(await explain_error(installed, result, error)) from None
             yield installed
+        except (UserError, ApiError, OSError) as error:
+            # This must come before the removal, which frees the disk.
+            raise machine.find_trouble(error) or error from None
         finally:
             await installed.close()
             if result.kept:

@@ -22,6 +22,7 @@ from argosy._faults.check.temporary.cluster import TemporaryCluster
 from argosy._faults.engine.changes.commands import UserCommand, parse_command
 from argosy._faults.engine.interrupt import poll
 from argosy._faults.engine.traffic import eventually
+from argosy._faults.engine.traffic.command import parse as parse_traffic
 from argosy._faults.engine.traffic.network.commands import run_in_cluster_network
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
@@ -103,9 +104,8 @@ def fill_requests(options: CheckOptions, values: Mapping[str, str]) -> CheckOpti
     headers = [_fill(each, values) for each in options.headers]
     commands = (parse_command(each, "--traffic") for each in options.traffic)
     traffic = [replace(each, words=tuple(_fill(word, values) for word in each.words)) for each in commands]
-    return replace(
-        options, headers=headers, parsed_requests=parse_requests(requests, headers, traffic, options.protos)
-    )
+    sent = [*parse_requests(requests, headers, (), options.protos), *map(parse_traffic, traffic)]
+    return replace(options, headers=headers, parsed_requests=list(dict.fromkeys(sent)))
 
 
 def _fill(text: str, values: Mapping[str, str]) -> str:

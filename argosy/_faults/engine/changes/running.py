@@ -115,7 +115,7 @@ def _start_keeper(link: socket.socket) -> subprocess.Popen[bytes]:
     # session, the keeper survives a signal to this process's group.
     return subprocess.Popen(
         [sys.executable, "-I", "-S", command_keeper.__file__],
-        stdin=link,
+        stdin=link.fileno(),
         stdout=subprocess.DEVNULL,
         start_new_session=True,
     )
