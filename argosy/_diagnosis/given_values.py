@@ -30,10 +30,9 @@ _QUANTITY: Final = re.compile(r"[-v]?\d{1,5}(\.\d{1,3}){0,2}([KMGT]i?|ms|[kmsh%]
 _CREDENTIAL_KEY: Final = re.compile(r"pass|pwd|secret|token|cred|cookie|(key|pw|auth|\bpin)s?[\W\d]*$", re.IGNORECASE)
 _NAMING_KEY: Final = re.compile(
     r"(name|namespace|override|host|domain|server|service|image|repository|registry|tag|version|class|path|ur[il]"
-    r"|endpoint|addr(ess)?|account|claim|selector|zone|region|type|kind|existing\w*|ref)s?[\W\d]*$",
+    r"|endpoint|addr(ess)?|account|claim|selector|zone|region|type|kind)s?[\W\d]*$",
     re.IGNORECASE,
 )
-"""Matches the keys whose values name something, as `existingSecret` does."""
 _KUBERNETES_WORD: Final = re.compile(
     r"RollingUpdate|OnDelete|OrderedReady|OnFailure|IfNotPresent|ClusterIP|NodePort|LoadBalancer|ExternalName"
     r"|Read(Write(Once(Pod)?|Many)|OnlyMany)|DoNotSchedule|ScheduleAnyway|(Prefer)?NoSchedule|NoExecute|RuntimeDefault"
@@ -109,7 +108,7 @@ class GivenValues:
                 self._hide(key, text)
             elif "://" in text and len(text.split()) == 1:
                 self.hide_url(text)
-            elif len(text.split()) == 1 and not _is_name(text) and not _NAMING_KEY.search(key):
+            elif len(text.split()) == 1 and not _is_name(text) and not _has_naming_key(key):
                 self._hide(key, text)
 
     def hide_body(self, body: str) -> str:
@@ -151,7 +150,7 @@ class GivenValues:
 
         Those that name a host or an object are left, because a report could not do without them.
         """
-        secret_values.known.add(_to_secret(value) for key, value in self._hidden if not is_naming(key, value))
+        secret_values.known.add(_to_secret(value) for key, value in self._hidden if not _is_naming(key, value))
 
     def _find_rule(self, flag: str, is_known: bool) -> Callable[[str], str] | None:
         match flag:
@@ -215,7 +214,8 @@ class GivenValues:
             if key.startswith("-") and _FLAG.fullmatch(key):
                 return f"{key}={self._hide_word(value, MAX_NESTING, is_known)}"
             if not key.startswith("-"):
-                return word if _is_path(value) or is_naming(key, value) else self._hide_assignment(word)
+                is_harmless = _is_path(value) or (is_known and _is_naming(key, value))  # It may be an image.
+                return word if is_harmless else self._hide_assignment(word)
         if _QUERY.fullmatch(word) or "://" in word:
             word = self.hide_url(word)
             if not is_known and (url := _URL_PATH.fullmatch(word)):  # A webhook's path has its token.
@@ -257,14 +257,19 @@ class GivenValues:
         return self._placeholder
 
 
-def is_naming(key: str, value: str) -> bool:
+def _is_naming(key: str, value: str) -> bool:
     """Return whether a value is the name of a host, an object or a path, to judge by its form and its key."""
-    if _NAMING_KEY.search(key):
-        return _is_name(value)
     if _CREDENTIAL_KEY.search(key):
         return False
     # Without a key, as in a command's arguments, most such values are names, and errors must be able to quote them.
     return _is_name(value) and (not key or not set(value).isdisjoint("/.:"))
+
+
+def _has_naming_key(key: str) -> bool:
+    """Return whether a key says that its value is a name. `existingSecret` does, and `existingPassword` does not."""
+    if re.search(r"existing\w*secret$|secret_?(name|ref)$", key, re.IGNORECASE):
+        return True
+    return _NAMING_KEY.search(key) is not None and not _CREDENTIAL_KEY.search(key)
 
 
 def _is_path(word: str) -> bool:
@@ -275,6 +280,8 @@ def _is_plain(key: str, value: str) -> bool:
     # What is filled in later is no secret, and the rest of the value is judged without it.
     value = _FILLED_IN.sub("", value)
     if _TRIVIAL.fullmatch(value) or _KUBERNETES_WORD.fullmatch(value):
+        return True
+    if _has_naming_key(key) and _is_name(value):
         return True
     if _CREDENTIAL_KEY.search(key):
         return False

@@ -13,7 +13,7 @@ from argosy._base.verdict import Verdict
 from argosy._diagnosis.recording.text_redaction import redact_text
 from argosy._faults.check import patches
 from argosy._faults.check.file import accepted as acceptance
-from argosy._faults.check.file.flags import UsedFile
+from argosy._faults.check.options.option import UsedFile
 from argosy._faults.check.plots import draw_run
 from argosy._faults.check.problems import list_passed_fixes, list_problems
 from argosy._faults.check.records import Record
@@ -25,6 +25,7 @@ from argosy._faults.engine.evidence import Cause
 from argosy._faults.report.console import Console
 from argosy._faults.report.files import File, list_ci_files, render_html
 from argosy._faults.report.model import LABELS, Accepting, Case, Report, Risk, Run, Table
+from argosy._faults.report.replay import redact_command
 from argosy._faults.report.text import format_text
 
 MAX_LINES: Final = 40
@@ -50,6 +51,7 @@ def publish(
     If a file cannot be written, the report's exit code and the result's doubts say so.
     """
     console = console or Console()
+    result.replay = redact_command(result.replay)  # It was built before the Secrets were known.
     edits = patches.merge_edits(list_passed_fixes(records))
     result.patch = redact_text(patches.format_patch(edits))
     outdated = _list_outdated(result, risks, file) if file else []

@@ -70,7 +70,10 @@ def run_check(cluster: str, options: CheckOptions, console: Console) -> tuple[Ch
 def run_in_test(cluster: str, targets: Sequence[str], must_pass: bool, options: Mapping[str, Any]) -> CheckResult:
     """Run a check for `Cluster.check`, and print what the command would. Raises CheckFailed or KeyboardInterrupt."""
     __tracebackhide__ = True
-    result, _ = run_check(cluster, CheckOptions(targets, **options), Console())
+    if "name" in options:
+        raise TypeError("check() takes no name, because it checks its own cluster")
+    chosen = CheckOptions(targets, **options)
+    result, _ = run_check(cluster, chosen, Console(as_json=chosen.output == "json"))
     if must_pass and result.verdict != "passed" and not result.is_interrupted:
         raise CheckFailed(result)
     if result.is_interrupted:

@@ -46,7 +46,12 @@ def format_markdown(report: Report) -> str:
         blocks += ["### Scenarios", _tabulate([("Result", "Scenario", "What happened"), *rows])]
     blocks += [block for each in report.tables for block in (f"### {_escape(each.title)}", _tabulate(each.rows))]
     blocks += [*_list("Not covered", report.not_covered), *_list("Notes", report.notes)]
-    blocks += ["### Replay", _fence(report.replay, "sh"), *map(_escape, report.closing)]
+    blocks += [
+        "### Replay",
+        _fence(report.replay, "sh"),
+        *filter(None, [report.replay_advice]),
+        *map(_escape, report.closing),
+    ]
     return _join(blocks)
 
 

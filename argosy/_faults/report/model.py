@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple
 
 from argosy._base.verdict import Verdict
+from argosy._base.well_known import SECRET_PLACEHOLDER
 from argosy._faults.report.plot import Plot
 from argosy._kube.objects.types import JsonObject
 
@@ -152,6 +153,12 @@ class Report:
         """The verdict's exit code. A missing file turns that of a pass into that for trouble with the machine."""
         has_trouble = self.unwritten and self.verdict is Verdict.PASSED
         return (Verdict.INCONCLUSIVE if has_trouble else self.verdict).exit_code
+
+    @property
+    def replay_advice(self) -> str:
+        """What to do before a replay command can run, or an empty string."""
+        has_gaps = SECRET_PLACEHOLDER in self.replay
+        return f"Put your own values in place of {SECRET_PLACEHOLDER} before you run it." if has_gaps else ""
 
     def list_doubts(self) -> list[str]:
         """Return the doubts about the whole run, and then those about single cases."""

@@ -1,8 +1,18 @@
 """Turns a command's options back into the flags that repeat its run."""
 
 import dataclasses
+import shlex
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
+
+from argosy._base.well_known import SECRET_PLACEHOLDER
+from argosy._diagnosis.recording.credentials import REDACTED
+from argosy.deploy.lifecycle.known_secrets import redact_output
+
+
+def redact_command(command: str) -> str:
+    """Return a command with placeholders for what the redactor finds, whose own mark is a syntax error."""
+    return shlex.join(redact_output(word).replace(REDACTED, SECRET_PLACEHOLDER) for word in shlex.split(command))
 
 
 def list_flags(options: Any, flags: Mapping[str, str], **formats: Callable[[Any], str]) -> Iterator[str]:

@@ -1,1 +1,1 @@
-"""What a check knows of `argosy-check.yaml`: its flags, and the findings that a team has accepted."""
+"""What a check knows of `argosy-check.yaml`: the findings that a team has accepted."""

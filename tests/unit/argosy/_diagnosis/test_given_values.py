@@ -42,7 +42,7 @@ def test_output_that_quotes_a_value_is_redacted_but_names_stay_in_reports() -> N
     given = GivenValues()
     given.hide_settings(rf"a={VALUE}\,x,fullnameOverride=my-shop,relay=mail.example.com")
     text = f"{VALUE},x my-shop mail.example.com"
-    assert given.redact(text) == "(redacted) (redacted) (redacted)"
+    assert given.redact(text) == "(redacted) my-shop (redacted)"
     given.remember()
     assert redact_text(text) == "(redacted) my-shop mail.example.com"
 

@@ -8,8 +8,8 @@ import yaml
 
 from argosy._base.verdict import Verdict
 from argosy._faults.check.file.accepted import Acceptance
-from argosy._faults.check.file.flags import Given, UsedFile
 from argosy._faults.check.options import CheckOptions
+from argosy._faults.check.options.option import Given, UsedFile
 from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.check.records import build_record
 from argosy._faults.check.report import publish

@@ -1,22 +1,18 @@
 """`argosy check` takes its options from `argosy-check.yaml`, and flags override them."""
 
-import contextlib
 import json
 import re
-import shlex
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import typer
-from typer.testing import CliRunner
 
 from argosy._diagnosis.recording import secret_values
-from argosy._faults.check.options import CheckOptions, Source, build_replay_command
+from argosy._faults.check.options import Source, build_replay_command
 from argosy._faults.check.planning import parse_planned
 from argosy._faults.engine.learnt import Learnt
 from argosy.cli.faults import check
-from argosy.deploy.faults.fault import FaultError
+from tests.unit.argosy.cli.faults.check_command import Command
 
 FILE = Path("argosy-check.yaml")
 FULL = """
@@ -24,7 +20,7 @@ install:
   - db.yaml
   - source: ./chart
     values: ci.yaml
-    set: {image.tag: 1.10, hosts: "a,b", list: "{a,b}", debug: yes}
+    set: {image.tag: 1.10, hosts: "a,b", list: "{a,b}", debug: true}
     release: shop
 requests:
   - GET service/api/
@@ -47,37 +43,9 @@ accepted:
 """
 
 
-class Command:
-    """Runs the command up to where the check would start."""
-
-    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self._app = typer.Typer(add_completion=False)
-        check.register(self._app)
-        monkeypatch.setattr("argosy._faults.check.run.run_check", self._start)
-
-    def _start(self, _cluster: str, options: CheckOptions, _say: object) -> None:
-        self.options, self.directory = options, Path.cwd()
-        raise ValueError("started")
-
-    def run(self, line: str = "", **variables: str) -> str:
-        result = CliRunner().invoke(self._app, shlex.split(line), env=variables, catch_exceptions=False)
-        assert result.exit_code == (2 if result.stderr else 0)
-        return result.stderr or result.stdout
-
-    def parse(self, line: str = "", **variables: str) -> CheckOptions:
-        assert self.run(line, **variables) == "argosy: started\n"
-        return self.options
-
-
 @pytest.fixture
 def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Command:
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("ARGOSY_CLUSTER", "unused")
-    monkeypatch.setattr(secret_values, "known", secret_values.SecretValues())
-    Path("chart").mkdir()
-    for name in ("db.yaml", "ci.yaml"):
-        Path(name).touch()
-    return Command(monkeypatch)
+    return Command(tmp_path, monkeypatch)
 
 
 def test_the_file_means_what_its_flags_mean(command: Command) -> None:
@@ -91,7 +59,7 @@ def test_the_file_means_what_its_flags_mean(command: Command) -> None:
     assert options.requests[1].endswith("""'{"id":"{key}"}' --eventually 'GET service/api/orders/{key}'""")
     assert (options.headers, options.singletons) == (["Content-Type: application/json"], ["deployment/worker"])
     assert (options.rate, options.timeout_s, options.strict) == (20, 5, True)
-    assert options.normalize().accept == ["risk no-pdb deployment/api", "001e23"]
+    assert options.accept == ["risk no-pdb deployment/api", "001e23"]
 
 
 def test_flags_replace_keys_or_add_to_them_and_replays_repeat_that(command: Command) -> None:
@@ -100,7 +68,7 @@ def test_flags_replace_keys_or_add_to_them_and_replays_repeat_that(command: Comm
     options = command.parse(line)
     assert (options.targets, options.rate, options.only) == (["deployment/api"], 10, ["drain"])
     assert options.installation.allowed_hosts == ["db.example:5432", "b.example"]
-    assert options.installation.sources[1].settings[-1] == "a=1" and options.accept == ["abcdef"]
+    assert options.installation.sources[1].settings[-1] == "a=1" and options.accept[0] == "abcdef"
     replay = build_replay_command("argosy", options, [parse_planned("pod-kill:api")], Learnt.parse(["a=unused"]))
     again = command.parse(replay.removeprefix("argosy check"))
     assert (again.only, again.learnt, again.strict, again.junit) == (["pod-kill:api"], ["a=unused"], False, "")
@@ -117,6 +85,12 @@ def test_requests_of_every_kind_pass_through(command: Command, request_text: str
     assert command.parse().requests == [request_text]
 
 
+def test_a_value_is_sent_as_it_is_written(command: Command) -> None:
+    FILE.write_text("targets: no\nheaders:\n  A: NO\n  B: on\n  C:\n  D: null\n  E: 1.10\n")
+    options = command.parse()
+    assert (options.targets, options.headers) == (["no"], ["A: NO", "B: on", "C:", "D: null", "E: 1.10"])
+
+
 def test_a_check_without_the_file_is_replayed_without_it(command: Command) -> None:
     FILE.write_text("not: valid")
     options = command.parse("-f db.yaml --no-config")
@@ -131,8 +105,7 @@ def test_paths_are_relative_to_the_file_or_to_where_they_were_typed(command: Com
     assert (command.directory, Path.cwd()) == (tmp_path / "chart", tmp_path)
     assert options.installation.sources == [Source(".", [f"{tmp_path}/ci.yaml"], [])]
     assert (options.junit, options.report) == (f"{tmp_path}/chart/out/j.xml", f"{tmp_path}/argosy-results/")
-    with contextlib.chdir(command.directory):
-        assert options.normalize().parsed_requests[0].request.body == b"tea"
+    assert options.parsed_requests[0].request.body == b"tea"
     assert build_replay_command("argosy", options) == "argosy check --config chart/other.yaml --values ci.yaml"
 
 
@@ -146,10 +119,10 @@ def test_a_variable_stays_one_value_and_out_of_the_output(command: Command) -> N
     token = '{it\'s, a "b" --contains c}'
     options = command.parse("--image a.tar -H 'X-Key: hunter2hunter'", TOKEN=token)
     assert options.installation.sources[0].settings == [r"""password=\{it's\, a "b" --contains c\}""", "tag=latest"]
-    assert options.normalize().parsed_requests[0].request.body == token.encode()
-    assert shlex.split(options.installation.setups[0]) == ["echo", "${TOKEN}", token]
+    assert options.parsed_requests[0].request.body == token.encode()
+    assert options.installation.setups[0].words == ("echo", "${TOKEN}", token)
     assert token not in secret_values.known.replace(f"refused {token}")
-    assert build_replay_command("argosy", options) == "argosy check --image a.tar --header 'X-Key: SECRET'"
+    assert build_replay_command("argosy", options) == "argosy check --image a.tar -H 'X-Key: SECRET'"
 
 
 @pytest.mark.parametrize(
@@ -167,6 +140,11 @@ def test_a_variable_stays_one_value_and_out_of_the_output(command: Command) -> N
         ("requests: [GET service/api/ -H 'A: b']", "put the text in quotes"),
         ("requests: GET service/api/ --wrong", "requests[0]: cannot read what follows"),
         ("steps: echo a && echo b", "steps[0]: it runs without a shell"),
+        ("traffic: |\n  echo a\n  echo b", "traffic[0]: "),
+        ("steps: |\n  echo ${HOME}\n  echo b", "steps[0]: "),
+        ("setup: echo ${HOME} && echo b", "setup[0]: it runs without a shell"),
+        ("install: {source: ./chart, set: {country: NO}}", 'write false for a switch, or "NO" in quotes'),
+        ("headers: {On: a}", "put it in quotes"),
         ("headers: {A: '${EMPTY}'}", "headers.A: the variable EMPTY is not set, or is empty"),
         ("accepted: {finding: a b}", "accepted[0]: reason is missing"),
         ("accepted: {finding: a, reason: b}", "accepted[0].finding: expected one name or ID"),
@@ -223,7 +201,7 @@ def test_init_turns_flags_into_keys_and_secrets_into_variables(command: Command)
     expected = command.parse(line)
     assert "so set CHECK_X_KEY." in command.run(f"--init {line}") and "hunter2" not in FILE.read_text()
     options = command.parse(CHECK_X_KEY="hunter2hunter")
-    assert shlex.split(options.installation.setups[0]) == ["echo", "${HOME}"]
+    assert options.installation.setups[0].words == ("echo", "${HOME}")
     assert replace(options, file=None, installation=None) == replace(expected, installation=None)
 
 
@@ -243,8 +221,7 @@ def test_init_writes_the_file_for_a_chart_that_cannot_be_rendered_yet(command: C
 
 def test_an_empty_file_names_no_application(command: Command) -> None:
     FILE.write_text("# Nothing yet.")
-    with pytest.raises(FaultError, match=r"argosy-check\.yaml names no application"):
-        command.parse().normalize()
+    assert "argosy-check.yaml names no application" in command.run()
 
 
 def test_init_does_not_guess_between_charts(command: Command) -> None:

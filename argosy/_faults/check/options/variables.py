@@ -9,29 +9,28 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.check.file.flags import COMMAND_FLAGS, REQUEST_FLAGS
+from argosy._faults.check.options.option import Kind, Option
+from argosy._faults.engine.changes.commands import split_command
 
-_MAY_BE_SECRET: Final = (*COMMAND_FLAGS, *REQUEST_FLAGS, "--header", "--set")
 _REFERENCE: Final = re.compile(r"\$\$\{|\$\{(?:([A-Za-z_]\w*)(?::-([^{}]*))?\})?", re.ASCII)
 _OPTIONS: Final = re.compile(r"(?<=\s)(?=-)")
 """Matches where a request's options begin. Only those are quoted as in a shell."""
 
 
-def expand(flag: str, text: str, environment: Mapping[str, str]) -> str:
-    """Return a flag's value with its variables filled in, and keep them out of all output. Raises ValueError."""
+def expand(option: Option, text: str, environment: Mapping[str, str]) -> str:
+    """Return a value with its variables filled in, and keep them out of output. Raises ValueError or FaultError."""
 
     def fill(piece: str, escape: Callable[[str], str] = str) -> str:
-        return _REFERENCE.sub(lambda match: escape(_look_up(flag, match, environment)), piece)
+        return _REFERENCE.sub(lambda match: escape(_look_up(option, match, environment)), piece)
 
-    def fill_words(line: str) -> str:
-        return shlex.join(map(fill, shlex.split(line))) if "${" in line else line
-
-    if flag in COMMAND_FLAGS:
-        return fill_words(text)
-    if flag in REQUEST_FLAGS:
-        target, *options = _OPTIONS.split(text, maxsplit=1)
-        return fill(target, lambda value: value.replace(" ", "%20")) + fill_words("".join(options))
-    if flag == "--set":
+    # Joining the words again would hide a second line or a shell's operator, which `split_command` rejects.
+    if option.kind is Kind.COMMAND and "${" in text:
+        return shlex.join(map(fill, split_command(text, option.flag)))
+    if option.kind is Kind.REQUEST and "${" in text:
+        target, *rest = _OPTIONS.split(text, maxsplit=1)
+        words = map(fill, shlex.split("".join(rest)))
+        return fill(target, lambda value: value.replace(" ", "%20")) + shlex.join(words)
+    if option.kind is Kind.SETTING:
         key, _, value = text.partition("=")
         if not (value.startswith("{") and value.endswith("}")):  # Helm reads that as a list.
             value = re.sub(r"(?<!\\),", r"\\,", value)
@@ -39,7 +38,7 @@ def expand(flag: str, text: str, environment: Mapping[str, str]) -> str:
     return fill(text)
 
 
-def _look_up(flag: str, match: re.Match[str], environment: Mapping[str, str]) -> str:
+def _look_up(option: Option, match: re.Match[str], environment: Mapping[str, str]) -> str:
     if match[0] == "$${":
         return "${"
     name, default = match.groups()
@@ -52,7 +51,7 @@ def _look_up(flag: str, match: re.Match[str], environment: Mapping[str, str]) ->
                 f"the variable {name} is not set, or is empty; to leave it to a command, write $${{{name}}}"
             )
         return default
-    if flag in _MAY_BE_SECRET:
+    if option.kind.may_be_secret:
         given = GivenValues()
         given.hide_command(["--set-literal", f"{name}={value}"])
         given.remember()

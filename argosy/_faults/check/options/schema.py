@@ -1,4 +1,4 @@
-"""Derives the keys of `argosy-check.yaml` from the flags of `argosy check`, so that a new flag is also a new key.
+"""Derives the keys of `argosy-check.yaml` from the options of a check, so that a new option is also a new key.
 
 The same fields validate a file and become the JSON schema for editors.
 """
@@ -18,10 +18,11 @@ from argosy._base.config_file.schema import (
     SchemaType,
     StringType,
 )
-from argosy._faults.check.file.flags import ACCEPTED, Flag
+from argosy._faults.check.options import FILE_OPTIONS
+from argosy._faults.check.options.option import Kind, Option
 
-SEPARATORS: Final = {"--set": "=", "--header": ": "}
-"""The flags that the file has as a mapping, each with what joins a key and its value on the command line."""
+SEPARATORS: Final = {Kind.SETTING: "=", Kind.HEADER: ": "}
+"""The kinds that the file has as a mapping, each with what joins a key and its value on the command line."""
 _ACCEPTANCE: Final = RecordType(
     (
         Field("finding", StringType(), "The name or the ID that the summary has printed.", required=True),
@@ -31,25 +32,25 @@ _ACCEPTANCE: Final = RecordType(
 )
 
 
-def build_record(flags: Sequence[Flag]) -> RecordType:
+def build_record(options: Sequence[Option]) -> RecordType:
     """Return the schema of the file."""
-    return RecordType([Field(each.key, _choose_type(each), each.description, flag=each.name) for each in flags])
+    return RecordType([Field(each.key, _choose_type(each), each.description, flag=each.flag) for each in options])
 
 
-def _choose_type(flag: Flag) -> SchemaType:
-    if flag.key == ACCEPTED:
+def _choose_type(option: Option) -> SchemaType:
+    if option.kind is Kind.FINDINGS:
         return ListType(_ACCEPTANCE)
-    if flag.followers:
-        first = Field(flag.first_key, StringType(), flag.help, required=True)
-        return ListType(RecordType([first, *build_record(flag.followers).fields]))
-    if flag.name in SEPARATORS:
+    if option.followers:
+        first = Field(option.first_key, StringType(), option.help, required=True)
+        return ListType(RecordType([first, *build_record(option.followers).fields]))
+    if option.kind in SEPARATORS:
         return MapType(StringType())
-    if flag.is_list:
+    if option.is_list:
         return ListType(StringType())
-    if isinstance(flag.default, bool):
+    if isinstance(option.shown_default, bool):
         return BooleanType()
-    if isinstance(flag.default, int | float):
-        return NumberType(0, math.inf, is_integer=isinstance(flag.default, int))
+    if isinstance(option.shown_default, int | float):
+        return NumberType(0, math.inf, is_integer=isinstance(option.shown_default, int))
     return StringType()
 
 
@@ -59,12 +60,12 @@ def find_short_key(record: RecordType) -> str | None:
     return required[0] if len(required) == 1 else None
 
 
-def format_json_schema(flags: Sequence[Flag]) -> str:
+def format_json_schema() -> str:
     """Return the JSON schema of the file. It has draft 7, which editors know best."""
-    schema = _describe(build_record(flags))
-    for each in flags:
-        if each.default:
-            schema["properties"][each.key]["default"] = each.default
+    schema = _describe(build_record(FILE_OPTIONS))
+    for each in FILE_OPTIONS:
+        if each.shown_default:
+            schema["properties"][each.key]["default"] = each.shown_default
     return json.dumps(
         {"$schema": "http://json-schema.org/draft-07/schema#", "title": "argosy check", **schema}, indent=2
     )

@@ -1,0 +1,175 @@
+"""Declares each option of a check once, as a field.
+
+The flags, the keys of `argosy-check.yaml`, its schema, the keywords of `Cluster.check` and the replay command all
+follow from these fields. `--help` imports this module, so it imports the code that parses values only on use.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from argosy._base.well_known import DEFAULT_CLUSTER_NAME
+from argosy._faults.check.options.option import Kind, Option, UsedFile, list_options, option
+
+if TYPE_CHECKING:
+    from argosy._faults.check.planning import Planned
+    from argosy._faults.engine.changes.commands import UserCommand
+    from argosy._faults.engine.learnt import Learnt
+    from argosy._faults.engine.traffic.interface import Traffic
+
+MAX_REQUESTS: Final = 20
+MAX_JOBS: Final = 16
+_request: Final = partial(option, heading="Request")
+_cluster: Final = partial(option, heading="Temporary cluster")
+_scenario: Final = partial(option, heading="Scenario")
+_output: Final = partial(option, is_replayed=False)
+_EVENTUALLY: Final = Option(
+    "--eventually", (), "A request that must succeed for each {key} that the --request before it has written.",
+    Kind.REQUEST, "REQUEST", heading="Request",
+    description="A request that must succeed for each {key} that this request has written.",
+)  # fmt: skip
+
+
+# The declarations are a table, which one argument on each line would make three times as long.
+# fmt: off
+@dataclass(frozen=True)
+class Source:
+    """One `-f`, with the flags for Helm that follow it."""
+
+    location: str
+    """A path, or a chart in a repository or a registry."""
+    values: Sequence[str] = _cluster(
+        "--values", (), "A file with values for the chart before it.", Kind.INPUT, "FILE",
+        description="Files with values for this chart.")
+    settings: Sequence[str] = _cluster(
+        "--set", (), "A value for the chart before it.", Kind.SETTING, "KEY=VALUE",
+        description="Values for this chart, by their paths.")
+    release: str = _cluster(
+        "--release", "", "The release of the chart before it. The default is the chart's name.", metavar="NAME",
+        description="The release of this chart. The default is the chart's name.")
+    version: str = _cluster(
+        "--chart-version", "", "The version to fetch of the chart before it. The default is the latest.",
+        metavar="VERSION", description="The version to fetch of this chart. The default is the latest.")
+
+
+@dataclass(frozen=True)
+class Installation:
+    """What to install on a temporary cluster."""
+
+    sources: Sequence[Source] = _cluster(
+        "--filename", (), "Install this chart, kustomization or manifest on a temporary cluster, in the order given. "
+        "A chart may also be REPOSITORY/NAME or an oci:// address.", Kind.SOURCE, "SOURCE", "-f",
+        key="install", first_key="source", followers=list_options(Source))
+    images: Sequence[str] = _cluster(
+        "--image", (), "An archive or a Docker or Podman image that must run. It wins over the pull policy.",
+        Kind.IMAGE, "IMAGE", key="images")
+    patches: Sequence[str] = _cluster(
+        "--patch", (), "Merge this patch into the objects, such as the one that a failed check has written.",
+        Kind.INPUT, "FILE", key="patches", adds_to_file=True)
+    setups: Sequence[UserCommand] = _cluster(
+        "--setup", (), "Run this command after the installation, without a shell, to migrate, seed or log in.",
+        Kind.COMMAND, "COMMAND")
+    is_kept: bool = _cluster("--keep", False, "Leave the temporary cluster running.", is_replayed=False)
+    has_uplink: bool = _cluster(
+        "--no-uplink", True, "Give the temporary cluster no outbound access, even for image pulls.")
+    allowed_hosts: Sequence[str] = _cluster(
+        "--allow-host", (), "A name, address or CIDR outside the temporary cluster that its pods may reach. Others "
+        "are refused.", metavar="HOST[:PORT]", key="allowHosts", adds_to_file=True)
+
+    @property
+    def locations(self) -> list[str]:
+        """What each `-f` names."""
+        return [each.location for each in self.sources]
+
+
+@dataclass(frozen=True)
+class CheckOptions:
+    """The arguments of `argosy check` and `Cluster.check`. The fields have these types after `normalize`."""
+
+    targets: Sequence[str] = option(
+        "targets", (), "The application, such as helm/shop, deployment/api or app=shop. With -f, the default is all "
+        "that is installed.", Kind.TARGET, "TARGET…")
+    requests: Sequence[str] = _request(
+        "--request", (), "A request to send, such as 'GET ingress/shop/ --contains tea' or "
+        "'POST service/api/orders -d {}'. By default, the paths come from routes and readiness probes.",
+        Kind.REQUEST, "REQUEST", key="requests", first_key="request", followers=[_EVENTUALLY])
+    traffic: Sequence[UserCommand] = _request(
+        "--traffic", (), "Run this command again and again, without a shell, such as 'k6 run smoke.js'.",
+        Kind.COMMAND, "COMMAND")
+    protos: Sequence[str] = _request(
+        "--proto", (), "A .proto file, for a gRPC server without reflection.", Kind.INPUT, "FILE", key="protos")
+    headers: Sequence[str] = _request(
+        "--header", (), "A header for all requests.", Kind.HEADER, "'NAME: VALUE'", "-H", key="headers")
+    optional: Sequence[str] = _request(
+        "--optional", (), "A dependency, such as a cache, whose outage may fail no request.", Kind.NAMES, "NAME")
+    rate: float = _request(
+        "--rate", 10.0, "Requests per second in all, but at least two of each request.", limits=(1, 100))
+    timeout_s: float = _request(
+        "--timeout", 10.0, "Time after which a request has failed.", Kind.DURATION, limits=(0.001, 60))
+    jobs: int = _cluster(
+        "--jobs", 0, "How many temporary clusters run scenarios side by side. By default, as many as there is room "
+        "for.", metavar="COUNT", limits=(0, MAX_JOBS))
+    steps: Sequence[UserCommand | Callable[[], object]] = _scenario(
+        "--step", (), "Also run this command under load, without a shell, such as 'helm upgrade shop ./chart'. It "
+        "runs once and is not undone.", Kind.COMMAND, "COMMAND", key="steps")
+    step_until: UserCommand | Callable[[], object] | str = _scenario(  # noqa: RUF009
+        "--step-until", "", "A step is over once this command succeeds. By default, that is when the pods settle.",
+        Kind.COMMAND)
+    trust_steps: bool = _scenario("--trust-steps", False, "Count a step as tested even if it changes no pod.")
+    singletons: Sequence[str] = _scenario(
+        "--singleton", (), "A workload with one pod, whose restart may interrupt requests but must end by itself.",
+        Kind.NAMES, "WORKLOAD", key="singletons")
+    only: Sequence[str] = _scenario(
+        "--only", (), "Run only this scenario, such as rollout or dependency-hangs:db. The guide and any wrong name "
+        "list them.", Kind.SCENARIOS, "KIND[:SUBJECT]")
+    learnt: Sequence[str] = _scenario(
+        "--learnt", (), "What earlier scenarios have shown. Replay commands pass this.", metavar="FACT",
+        is_in_file=False)
+    fixes: bool = _scenario("--no-fixes", True, "Print the fixes without trying them.")
+    outage_s: float = _scenario(
+        "--outage", 0.0, "How long a dependency is at fault. By default, it refuses connections for 60s, and hangs "
+        "or is slow until every probe could have failed.", Kind.DURATION)
+    recovery_timeout_s: float = _scenario(
+        "--recovery-timeout", 90.0, "How long the application may take to recover.", Kind.DURATION)
+    strict: bool = option("--strict", False, "Also fail for a risk, such as a missing PodDisruptionBudget.")
+    accept: Sequence[str] = option(
+        "--accept", (), "Do not fail because of the known finding with this ID or name.", Kind.FINDINGS, "FINDING",
+        key="accepted", adds_to_file=True,
+        description="The known findings that do not fail the check. Its summary prints the entries to paste here.")
+    report: str = _output("--report", "", "Path of the HTML report. The default is in argosy-results.", Kind.OUTPUT)
+    junit: str = _output("--junit", "", "Also write the results as JUnit XML.", Kind.OUTPUT, "FILE")
+    summary: str = _output("--summary", "", "Also write a summary in Markdown, for a CI job.", Kind.OUTPUT, "FILE")
+    output: str = _output("--output", "text", "Output format: text or json.", Kind.FORMAT, short="-o")
+    namespace: str = option("--namespace", "default", "Namespace of the pods and Services.", short="-n")
+    name: str = option("--name", DEFAULT_CLUSTER_NAME, "Name of the cluster.")
+    # fmt: on
+    installation: Installation | None = None
+    file: UsedFile | None = None
+    parsed_requests: Sequence[Traffic] = ()
+    """The user's requests with their bodies, and the commands of `traffic`."""
+    selection: Sequence[Planned] = ()
+    """The scenarios that `only` names."""
+
+    def normalize(self) -> CheckOptions:
+        """Return the options with all values parsed, and keep those that may be secret out of all output.
+
+        Call it only once, because a body may come from a pipe. Raises FaultError or ValueError.
+        """
+        from argosy._faults.check.options.parsing import normalize
+
+        return normalize(self)
+
+
+OPTIONS: Final = (*list_options(CheckOptions), *list_options(Installation))
+BY_FLAG: Final = {one.flag: one for each in OPTIONS for one in (each, *each.followers)}
+FILE_OPTIONS: Final = [each for each in OPTIONS if each.is_in_file]
+
+
+def build_replay_command(
+    cluster: str, options: CheckOptions, only: Sequence[Planned] = (), learnt: Learnt | None = None
+) -> str:
+    """Return the command that repeats the check, or some scenarios as they ran."""
+    from argosy._faults.check.options.replay import format_command
+
+    return format_command(cluster, options, only, learnt)

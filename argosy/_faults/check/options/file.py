@@ -1,0 +1,200 @@
+"""Reads `argosy-check.yaml` into the flags that it stands for, so that both have one meaning and one parser."""
+
+import contextlib
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, date, datetime
+from typing import Any
+
+from argosy._base.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents, read_text
+from argosy._base.config_file.schema import (
+    ListType,
+    MapType,
+    RecordType,
+    SchemaType,
+    StringType,
+    ValidationReport,
+    validate_value,
+)
+from argosy._base.errors import UserError, describe_error
+from argosy._base.host import real_host
+from argosy._faults.check.file.accepted import Acceptance, parse_findings
+from argosy._faults.check.options import BY_FLAG, FILE_OPTIONS, schema, variables
+from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, UsedFile
+from argosy._faults.check.options.values import parse_value
+from argosy._faults.engine.traffic.sending import parse_requests
+from argosy._faults.report.files import DEFAULT_DIRECTORY
+
+
+@contextlib.contextmanager
+def use_file(typed: Sequence[Given]) -> Iterator[tuple[UsedFile, list[Given]]]:
+    """Yield the file, and its flags followed by the typed ones. The block runs in the file's directory.
+
+    Raises ValueError, OSError, or ConfigFileError with the line of each problem.
+    """
+    last = dict(typed)
+    path = last.get("--config") or FILE_NAME
+    if "--no-config" in last:
+        raise ValueError("--config cannot be used with --no-config")
+    if not os.path.exists(path):
+        raise ValueError(f"{path}: there is no such file; `argosy check --init` writes one")
+    if not os.path.isfile(path):
+        raise ValueError(
+            f"--config {path}: expected a regular file, because paths are relative to it and replays read it again"
+        )
+    documents = parse_documents(path, read_text(path))
+    if len(documents) > 1:
+        raise ConfigFileError(f"{documents[1].format_location(())}: expected one document; remove the --- before it")
+    used = [each for each in FILE_OPTIONS if each.adds_to_file or last.keys().isdisjoint((each.flag, each.opposite))]
+    directory, before, after = os.path.dirname(os.path.abspath(path)), [], list(typed)
+    if is_elsewhere := directory != os.getcwd():
+        before, after = [_anchor(Given("--report", f"{DEFAULT_DIRECTORY}/"))], list(map(_anchor, typed))
+    # Commands and requests may name files in any way, so only the working directory makes all of them relative.
+    with contextlib.chdir(directory):
+        own, accepted = _Reader(documents[0]).read(used) if documents else ([], [])
+        own = [_anchor(each) if is_elsewhere and BY_FLAG[each.flag].kind is Kind.OUTPUT else each for each in own]
+        yield UsedFile(path, typed, accepted), [*before, *own, *after]
+
+
+def _anchor(given: Given) -> Given:
+    """Return a flag whose path means the same in another working directory."""
+    if not given.value or given.flag not in BY_FLAG:
+        return given
+    kind = BY_FLAG[given.flag].kind
+    if kind is Kind.OUTPUT or (kind in (Kind.SOURCE, Kind.IMAGE, Kind.INPUT) and os.path.exists(given.value)):
+        return given._replace(value=os.path.join(os.getcwd(), given.value))
+    return given
+
+
+class _Reader:
+    """Collects all problems of one file, so that one run names them all."""
+
+    def __init__(self, document: Document) -> None:
+        self._document = document
+        self.report = ValidationReport(document)
+
+    def read(self, options: Sequence[Option]) -> tuple[list[Given], list[Acceptance]]:
+        """Return the flags for these options, and the accepted findings. Raises ConfigFileError."""
+        values, key = self.validate(), BY_FLAG["--accept"].key
+        given = list(self.list_flags([each for each in options if each.key != key], values, ()))
+        accepted = list(self.list_acceptances(values.get(key, ()), key))
+        self.report.raise_if_invalid()
+        return given, accepted
+
+    def validate(self) -> dict[str, Any]:
+        """Return the file's values in their long forms. Raises ConfigFileError."""
+        record, data = schema.build_record(FILE_OPTIONS), self._document.data
+        if not isinstance(data, dict):
+            raise ConfigFileError(f"{self._document.format_location(())}: expected keys, such as `install: ./chart`")
+        data = dict(data)
+        for leader in FILE_OPTIONS:
+            for key in (each.key for each in leader.followers if each.key in data):
+                del data[key]
+                self.report.add_error((key,), f"belongs in an entry of `{leader.key}`, beside `{leader.first_key}`")
+        values: dict[str, Any] = validate_value(self.report, record, self._lengthen(record, data, ()))
+        self.report.raise_if_invalid()
+        return values
+
+    def _lengthen(self, kind: SchemaType, value: Any, path: FieldPath) -> Any:
+        """Return a value with a list for a single item, an entry for its main value, and text for a number."""
+        match kind, value:
+            case ListType(item), list():
+                return [self._lengthen(item, each, (*path, at)) for at, each in enumerate(value)]
+            case ListType(item), _ if value is not None:
+                return [self._lengthen(item, value, path)]
+            case RecordType() | StringType(), dict() if len(value) == 1 and " " in str(*value):
+                self.report.add_error(path, "YAML takes the `: ` in this text for a key; put the text in quotes")
+                return (
+                    "" if isinstance(kind, StringType) else {each.name: "" for each in kind.fields if each.required}
+                )
+            case RecordType(), dict():
+                fields = {each.name: each.type for each in kind.fields}
+                return {
+                    key: self._lengthen(fields[key], each, (*path, key)) if key in fields else each
+                    for key, each in value.items()
+                }
+            case RecordType(), str() if key := schema.find_short_key(kind):
+                return {key: value}
+            case MapType(item), dict():
+                return {key: self._spell(item, each, (*path, key)) for key, each in value.items()}
+            case StringType(), int() | float():
+                return self._document.original_spelling(path, value)
+        return value
+
+    def _spell(self, kind: SchemaType, value: Any, path: FieldPath) -> Any:
+        """Return the value of a header or of `set` as it is written. YAML takes `NO` and `on` for booleans."""
+        is_setting = path[-2] == BY_FLAG["--set"].key
+        if path[-1] in ("true", "false"):
+            self.report.add_error(path, "YAML takes this name for true or false; put it in quotes")
+        if value is None:  # Helm removes a value that is null. An empty one has no spelling.
+            return "null" if is_setting else self._document.original_spelling(path, value).replace("None", "")
+        text = self._lengthen(kind, value, path)
+        # A chart would take the text `no` for true, and the country `NO` must not become false.
+        if is_setting and isinstance(value, bool) and text.lower() not in ("true", "false"):
+            self.report.add_error(path, f'write {str(value).lower()} for a switch, or "{text}" in quotes for a text')
+        return text
+
+    def list_flags(self, options: Sequence[Option], values: Mapping[str, Any], path: FieldPath) -> Iterator[Given]:
+        """Yield the flags for the values of a mapping."""
+        for option in (each for each in options if each.key in values):
+            value, here = values[option.key], (*path, option.key)
+            if isinstance(value, bool):
+                if value:
+                    yield Given(option.flag)
+            elif isinstance(value, dict):
+                for key, each in value.items():
+                    yield self._build(option, f"{key}{schema.SEPARATORS[option.kind]}{each}", (*here, key))
+            elif option.followers:
+                for at, entry in enumerate(value):
+                    yield self._build(option, entry[option.first_key], (*here, at))
+                    yield from self.list_flags(option.followers, entry, (*here, at))
+            elif isinstance(value, list):
+                yield from (self._build(option, each, (*here, at)) for at, each in enumerate(value))
+            else:
+                yield self._build(option, str(value), here)
+
+    def _build(self, option: Option, text: str, path: FieldPath) -> Given:
+        try:
+            # YAML's `|` and `>` end a text with a line break.
+            text = variables.expand(option, text.strip(), os.environ)
+            if text:
+                _check(option, text)
+            elif option.is_list:
+                raise ValueError("is empty")
+        except (UserError, ValueError) as error:
+            self.report.add_error(path, describe_error(error).removeprefix(option.flag).lstrip(": "))
+        return Given(option.flag, text)
+
+    def list_acceptances(self, entries: Sequence[Mapping[str, str]], key: str) -> Iterator[Acceptance]:
+        """Yield the accepted findings."""
+        today = datetime.fromtimestamp(real_host().clock.now(), UTC).date()
+        for at, entry in enumerate(entries):
+            path: FieldPath = (key, at)
+            if not (reason := " ".join(entry["reason"].split())):
+                self.report.add_error((*path, "reason"), "is empty; say why the finding is accepted")
+            try:
+                expires = date.fromisoformat(entry["expires"]) if "expires" in entry else None
+            except ValueError:
+                self.report.add_error((*path, "expires"), f"{entry['expires']}: expected a day such as 2027-06-30")
+                continue
+            try:
+                (finding,) = parse_findings(entry["finding"])
+            except ValueError:
+                problem = "expected one name or ID as the summary prints it, such as `risk no-pdb deployment/api`"
+                self.report.add_error((*path, "finding"), problem)
+                continue
+            place = self._document.format_location(path).rpartition(", ")[0]
+            yield Acceptance(finding, reason, place, expires, is_expired=expires is not None and expires < today)
+
+
+def _check(option: Option, text: str) -> None:
+    """Raise UserError or ValueError for a wrong value now, while its line is known."""
+    parse_value(option, text)
+    may_be_remote = "://" in text or (text.count("/") == 1 and not text.startswith((".", "/", "~")))
+    is_path = option.kind is Kind.INPUT or (option.kind is Kind.SOURCE and not may_be_remote)
+    if option.kind is Kind.REQUEST:
+        parse_requests([text], ())
+    elif option.kind is Kind.HEADER:
+        parse_requests(["GET service/any/"], [text])
+    elif is_path and text != "-" and not os.path.exists(os.path.expanduser(text)):
+        raise ValueError(f"{text}: there is no such file or directory in {os.getcwd()}")

@@ -1,1 +1,0 @@
-"""Reads `argosy-check.yaml`, writes a first one, and derives its schema from the flags of `argosy check`."""

@@ -1,0 +1,1 @@
+"""Writes a first `argosy-check.yaml` for `argosy check --init`."""
