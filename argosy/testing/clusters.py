@@ -502,7 +502,8 @@ class Cluster(BaseCluster):
 
         An example is `check("helm/shop", requests=["GET ingress/shop/products"], optional=["redis"])`. The options
         are `namespace`, `requests`, `headers`, `optional`, `rate`, `timeout_s`, `steps`, `step_until`, `trust_steps`,
-        `singletons`, `only`, `fixes`, `outage_s`, `recovery_timeout_s`, `strict`, `accept`, `report` and `junit`.
+        `singletons`, `only`, `fixes`, `outage_s`, `recovery_timeout_s`, `strict`, `accept`, `report`, `junit`,
+        `summary`, `traffic` and `protos`.
         A step is a command line, a list of words or a function, and is not undone.
 
         Raises `CheckFailed` if the check fails or is inconclusive, unless `must_pass` is false.

@@ -1,5 +1,6 @@
 """Run `argosy check -f` on a chart that names things which only production has."""
 
+import gzip
 import json
 import os
 import shutil
@@ -49,3 +50,27 @@ def test_a_hook_that_the_pods_wait_for_runs_and_a_failure_keeps_its_evidence(tmp
     assert "cannot parse the URL" in done.stderr and "Secret database, with placeholders for url" in done.stderr
     (saved,) = tmp_path.glob("argosy-results/*/recording.html")
     assert "kubectl " not in done.stderr and not any(each in saved.parent.name for each in list_clusters())
+
+
+@pytest.mark.timeout(900)
+def test_no_output_has_a_value_that_the_pods_have_logged(tmp_path: Path) -> None:
+    """Each input has its own marker. The application logs them all and fails, so that its logs are saved."""
+    (tmp_path / "values.yaml").write_text("tenant: Marker7InFile1")
+    (login := tmp_path / "session.sh").write_text('#!/bin/sh\necho id=Marker7Setup2 >>"$ARGOSY_OUTPUT"\n')
+    login.chmod(0o755)
+    done = check(
+        tmp_path,
+        *("-f", "logging", "--values=values.yaml", "--set=licence=Marker7InSet3", "--rate=2", "--jobs=1"),
+        *("--setup=./session.sh Marker7Word4", "--request=GET service/web/?sig=Marker7Query5"),
+        *("-H", "X-Shop: Marker7Header6", "-H", "X-Session: {setup.id}", "--timeout=5s"),
+        *("--recovery-timeout=15s", "--junit=argosy-results/junit.xml", "--summary=argosy-results/summary.md"),
+    )
+    assert done.returncode == 3, done.stderr + done.stdout
+    files = {each: each.read_bytes() for each in tmp_path.glob("argosy-results/**/*") if each.is_file()}
+    texts = {each: gzip.decompress(data) if each.suffix == ".gz" else data for each, data in files.items()}
+    assert [each for each, text in texts.items() if b"Marker7" in text] == []
+    assert "Marker7" not in done.stderr + done.stdout
+    logs = b"".join(text for each, text in texts.items() if "matrix-synapse" in str(each))
+    for logged in (b"set (redacted) file (redacted) secret (redacted)", b"sig=(redacted)", b"Session: (redacted)"):
+        assert logged in logs
+    assert [each for each, text in texts.items() if b"matrix-(redacted)" in text] == []
