@@ -23,13 +23,14 @@ def write_kubeconfig(path: Path, entry: str) -> None:
 
 @pytest.fixture
 def invoke(monkeypatch, tmp_path):
-    def start(options, _):
-        raise ValueError(f"started on {options.name}")
+    def start(name, *_):
+        raise ValueError(f"started on {name}")
 
     app = typer.Typer()
     for module in (check, chaos_test):
         module.register(app)
-        monkeypatch.setattr(module, "_run", start)
+    monkeypatch.setattr("argosy._faults.check.run.run_check", start)
+    monkeypatch.setattr(chaos_test, "_run", lambda options, _: start(options.name))
     monkeypatch.setattr(cluster, "list_clusters", lambda: ["shop"])
     monkeypatch.setenv("HOME", str(tmp_path))
     for name in ("KUBECONFIG", "ARGOSY_CLUSTER", "SUDO_UID"):
