@@ -42,9 +42,12 @@ _KNOWN_PROGRAMS: Final = ("helm", "kubectl", "kustomize", "argosy", "argosy.cli"
 """These take a credential only after a flag that `_find_rule` knows, or in an assignment or a URL."""
 _SHORT_CREDENTIAL_FLAGS: Final = ("-a", "-p", "-P", "-w", "-W")
 """Redis, MySQL and LDAP clients take a password with these."""
-_FLAG: Final = re.compile(r"-[A-Za-z0-9]{1,4}|--?[a-z][a-z\d]{0,15}([.-][a-z][a-z\d]{0,15})*|[-<>&|;\d]{1,4}")
+_FLAG: Final = re.compile(
+    r"-[A-Za-z0-9]{1,4}|-[a-z]{1,16}(-[a-z]{1,16})*|--[a-z][a-z\d]{0,15}([.-][a-z][a-z\d]{0,15})*|[-<>&|;\d]{1,4}"
+)
 _ASSIGNMENT: Final = re.compile(r"[\w./-]{1,80}=.*", re.DOTALL)
-_FILE: Final = re.compile(r"(\.{0,2}/|~/).*|.*\.(js|ts|py|rb|sh|sql|json|ya?ml|txt|tgz)")
+_PLACE: Final = re.compile(r".*/.*|.*:\d{2,5}|.*\.(js|ts|py|rb|sh|sql|json|ya?ml|txt|tgz)")
+"""Matches a path, a host with its port, or the name of a file."""
 _SETTING: Final = re.compile(r"(?:[^=,]*=\{[^}]*\})?(?:\\.|[^,])*", re.DOTALL)
 """Matches one of the comma-separated assignments of `--set`, whose value may be a list such as `{a,b}`."""
 _FORM: Final = re.compile(r"[\w.%\[\]-]{1,40}=[^&=]+(&[\w.%\[\]-]{1,40}=[^&]*)*")
@@ -124,6 +127,7 @@ class GivenValues:
     def hide_command(self, words: Sequence[str], depth: int = 0) -> list[str]:
         """Return a command's words with a placeholder for each argument that is not plainly harmless."""
         shown, is_known = [], False
+        is_mysql = any(os.path.basename(each).startswith(("mysql", "mariadb")) for each in words)
         for at, (before, word) in enumerate(zip(["", *words], words, strict=False)):
             is_program = at == depth == 0 and "=" not in word and not word.startswith("-")
             # A wrapper such as `env` may come before the program, and `kubectl exec --` is followed by another.
@@ -131,6 +135,8 @@ class GivenValues:
             flag, equals, attached = word.partition("=")
             if is_program:
                 shown.append(word)
+            elif is_mysql and word.startswith("-p"):  # For another program, `-plaintext` is a flag.
+                shown.append(f"-p{self.hide_secret(word[2:])}")
             elif equals and (hide := self._find_rule(flag, is_known)):
                 shown.append(f"{flag}={hide(attached)}")
             elif not word.startswith("--") and (hide := self._find_rule(before, is_known)):
@@ -170,6 +176,10 @@ class GivenValues:
                 return self.hide_body
             case "-u" | "--user" | "--proxy-user" if not is_known:
                 return self._hide_login
+            case "-l" | "--selector" if is_known:
+                return str
+            case "-h" | "--host" | "--server":
+                return lambda text: text if _is_name(text) else self._hide_word(text, MAX_NESTING, is_known)
             case "-b" | "--cookie":
                 return self._hide_credential
         is_short = flag in _SHORT_CREDENTIAL_FLAGS and not is_known
@@ -179,7 +189,11 @@ class GivenValues:
 
     def _hide_credential(self, text: str) -> str:
         """Hide what follows a flag such as `--password` or `-p`, unless it is another flag, a port or a file."""
-        if re.fullmatch(r"-[A-Za-z]|\d{1,5}", text) or _is_path(text):
+        if (
+            re.fullmatch(r"-[A-Za-z]|\d{1,5}", text)
+            or _is_path(text)
+            or ("/" in text and _is_name(text.lstrip("./")))
+        ):
             return text
         for part in re.split(r"[\s;]+", text):  # It may be a list of cookies.
             self._hide("", part.partition("=")[2].strip("="))
@@ -193,7 +207,7 @@ class GivenValues:
         """Hide an argument of a program that may take a credential anywhere."""
         if re.fullmatch(r"\$[A-Z_]+", word):  # A shell within the command fills it in.
             return word
-        if _is_path(word) or _ADDRESS.fullmatch(word) or (_FILE.fullmatch(word) and _is_name(word.lstrip("./~"))):
+        if _is_path(word) or _ADDRESS.fullmatch(word) or (_PLACE.fullmatch(word) and _is_name(word.lstrip("./~"))):
             return word
         return self._hide("", word)
 
@@ -207,7 +221,7 @@ class GivenValues:
                         return self._placeholder
                     word = word.replace(given, shown)
                 return word
-        if _FLAG.fullmatch(word) and (is_known or word[:2] not in _SHORT_CREDENTIAL_FLAGS or len(word) <= 4):
+        if _FLAG.fullmatch(word):
             return word
         if _ASSIGNMENT.fullmatch(word):
             key, _, value = word.partition("=")

@@ -51,7 +51,7 @@ def _parse_number(option: Option, value: str | float) -> float:
         raise FaultError(
             f"{option.flag} {format_value(option, number)}: expected {format_value(option, low)} {wanted}"
         )
-    return number  # type: ignore[return-value]
+    return number
 
 
 def format_value(option: Option, value: Any) -> str:

@@ -29,6 +29,7 @@ VALUE = "Zk29xQ7mPw41"
         ("env API_KEY=@ A=@ mysql -ptiger -h db.test", "env API_KEY=SECRET A=SECRET mysql -pSECRET -h db.test"),
         ("curl -u me:tiger -b id=@ https://ci/hook/@", "curl -u me:SECRET -b SECRET https://ci/hook/SECRET"),
         ("kubectl exec my-db-0 -- login my-pass-phrase", "kubectl exec my-db-0 -- login SECRET"),
+        ("grpcurl -plaintext api:50051 -h my-db -p@", "grpcurl -plaintext api:50051 -h my-db -pSECRET"),
         ("helm upgrade my-shop ./chart -n my-ns --wait", "helm upgrade my-shop ./chart -n my-ns --wait"),
         ("k6 run --vus 10 tests/smoke.js http://api:80/a", "k6 run --vus 10 tests/smoke.js http://api:80/a"),
     ],
