@@ -20,6 +20,7 @@ from argosy._base import well_known
 from argosy._base.errors import UserError
 from argosy._base.host import RealClock
 from argosy._diagnosis.recording import secret_history, secret_values
+from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.spec.layout import Layout
@@ -79,8 +80,24 @@ def follow(cluster: str) -> Iterator[None]:
         try_load_secret_values(cluster)
 
 
-def share_given_values(cluster: str) -> None:
-    """Add the values that the user gave to a cluster's history, for the other processes that write its logs."""
+def learn_objects(objects: Iterable[JsonObject]) -> None:
+    """Tell the redactor the names and the Secrets of rendered objects, which errors may quote before they exist."""
+    for obj in objects:
+        secret_values.known.spare(secret_values.list_names(obj))
+        if obj.get("kind") == "Secret" and isinstance(obj.get("data") or {}, dict):
+            secret_values.known.add(secret_values.list_values(obj))
+        if isinstance(texts := obj.get("stringData"), dict):
+            pairs = ((key, str(text).encode(errors="replace")) for key, text in texts.items())
+            secret_values.known.add(secret_values.SecretValue(meta.key(obj), *each) for each in pairs)
+
+
+def synchronize(cluster: str) -> None:
+    """Learn a temporary cluster's Secrets and names, and add the values that the user gave to its history.
+
+    The other processes that save its logs, such as `argosy export logs` and `argosy down`, read them from there.
+    """
+    try_load_secret_values(cluster)
+    load_names(cluster)
     layout = Layout(cluster)
     if os.path.isdir(layout.secret_history_dir):  # Creating it would claim that the API servers keep a history.
         history = secret_history.SecretHistory(

@@ -14,7 +14,8 @@ from argosy._faults.check.options.values import add_eventually, hide_value, pars
 from argosy._faults.check.planning import parse_planned
 from argosy._faults.engine.evidence import Category
 from argosy._faults.engine.learnt import Learnt
-from argosy._faults.engine.traffic.interface import Load
+from argosy._faults.engine.traffic import command
+from argosy._faults.engine.traffic.interface import Load, Traffic
 from argosy._faults.engine.traffic.sending import parse_requests, share_rate
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.pods.probe import MAX_IN_FLIGHT
@@ -78,12 +79,18 @@ def normalize(options: CheckOptions) -> CheckOptions:
         options,
         installation=options.installation and _parse_fields(options.installation),
         accept=[*options.accept, *accepted],
-        parsed_requests=parse_requests(options.requests, options.headers, options.traffic, options.protos),
+        parsed_requests=parse_traffic(options),
         selection=list(map(parse_planned, options.only)),
     )
     _remember(list_flags(options))
     _validate(options)
     return options
+
+
+def parse_traffic(options: CheckOptions) -> list[Traffic]:
+    """Return the distinct requests, with their bodies, and the commands of `--traffic`. Raises FaultError."""
+    requests = parse_requests(options.requests, options.headers, protos=options.protos)
+    return [*requests, *dict.fromkeys(map(command.parse, options.traffic))]
 
 
 def _remember(flags: Sequence[Given]) -> None:

@@ -13,7 +13,7 @@ from argosy._faults.check.temporary.cluster import ARGOSY, TemporaryCluster
 from argosy._faults.check.temporary.stand_ins.contents import list_contents
 from argosy._faults.check.temporary.stand_ins.inventory import Reference, StandIn
 from argosy._faults.engine.application.groups import list_statuses
-from argosy._faults.engine.changes.commands import run_command
+from argosy._faults.engine.changes.running import run_command
 from argosy._kube.objects import conditions, meta, storage
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
@@ -59,8 +59,7 @@ def _is_failing(pod: JsonObject) -> bool:
 
 async def save_evidence(cluster: TemporaryCluster, directory: str) -> str | None:
     """Save the logs and the recording in a new directory, and return what went wrong, if anything did."""
-    await asyncio.to_thread(known_secrets.share_given_values, cluster.name)
-    await asyncio.to_thread(known_secrets.load_names, cluster.name)
+    await asyncio.to_thread(known_secrets.synchronize, cluster.name)
     if problem := await run_command([*ARGOSY, "export", "logs", directory], cluster.environment):
         return problem
     try:

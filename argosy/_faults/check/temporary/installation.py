@@ -30,9 +30,8 @@ from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.fault_objects import FaultObjects
-from argosy.deploy.lifecycle import recording
+from argosy.deploy.lifecycle import known_secrets, recording
 from argosy.deploy.lifecycle.crash_safety import leftovers
-from argosy.deploy.lifecycle.known_secrets import try_load_secret_values
 from argosy.deploy.spec.layout import Layout
 
 MAX_STARTS: Final = 3
@@ -77,6 +76,7 @@ class Installed:
         copied = await asyncio.to_thread(self.copies.copy_installation, installation)
         self.options_for_copy = replace(self._options, installation=replace(copied, is_kept=False))
         sources = await asyncio.to_thread(Sources, copied, self.namespace, cluster.directory)
+        known_secrets.learn_objects(sources.objects)
         self._reject_early(sources)
         given = await asyncio.to_thread(images.GivenImages, copied.images, mounted)
         if sources.is_complete:
@@ -100,6 +100,7 @@ class Installed:
                 await cluster.remove()
             finally:
                 self._result.stand_ins = [*shape.nodes.describe(), *map(str, installer.provider.provided)]
+        await asyncio.to_thread(known_secrets.load_names, cluster.name)
         given.delete_archives()
         self._running.callback(lambda: self._result.doubts.extend(given.list_doubts()))
         self._take_stock(sources, installer)
@@ -186,7 +187,7 @@ class Installed:
         cluster = self._cluster
         try:
             if cluster.exists:
-                await asyncio.to_thread(try_load_secret_values, cluster.name)  # It takes them with it.
+                await asyncio.to_thread(known_secrets.synchronize, cluster.name)  # Its removal deletes its Secrets.
             await self._running.aclose()
         finally:
             if self._installation.is_kept and self._installer and cluster.exists:
@@ -214,7 +215,7 @@ async def install_on_temporary_cluster(
     By then, `result.refused` has the connections to the outside that were refused, and `result.doubts` the given
     images that did not run.
     """
-    with leftovers.reserve_cluster("check") as (name, directory):
+    with leftovers.reserve_cluster("check") as (name, directory), known_secrets.follow(name):
         installed = Installed(TemporaryCluster(name, directory, stop, progress), options, result)
         try:
             try:

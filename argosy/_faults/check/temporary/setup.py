@@ -18,13 +18,13 @@ from argosy._base.files.pipes import is_piped
 from argosy._base.tasks import background
 from argosy._diagnosis.given_values import SETUP_VALUE, GivenValues
 from argosy._faults.check.options import CheckOptions
+from argosy._faults.check.options.parsing import parse_traffic
 from argosy._faults.check.temporary.cluster import TemporaryCluster
-from argosy._faults.engine.changes.commands import UserCommand, parse_command
+from argosy._faults.engine.changes.commands import UserCommand
 from argosy._faults.engine.interrupt import poll
 from argosy._faults.engine.traffic import eventually
 from argosy._faults.engine.traffic.command import parse as parse_traffic
 from argosy._faults.engine.traffic.network.commands import run_in_cluster_network
-from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
 
 OUTPUT_VARIABLE: Final = "ARGOSY_OUTPUT"
@@ -36,16 +36,13 @@ _LINE: Final = re.compile(r"\s*(\w+)\s*=(.*)")
 
 def list_wanted(options: CheckOptions) -> set[str]:
     """Return the names of the values that the requests use."""
-    return {
-        name for each in (*options.requests, *options.headers, *options.traffic) for name in SETUP_VALUE.findall(each)
-    }
+    texts = (*options.requests, *options.headers, *(word for each in options.traffic for word in each.words))
+    return {name for each in texts for name in SETUP_VALUE.findall(each)}
 
 
 def validate_setup(options: CheckOptions) -> None:
     """Raise FaultError for a mistake that would otherwise show only after the installation."""
     commands = options.installation.setups if options.installation else ()
-    for each in commands:
-        parse_command(each, "--setup")
     if not (wanted := list_wanted(options)):
         return
     if not commands:
@@ -56,7 +53,7 @@ def validate_setup(options: CheckOptions) -> None:
 
 
 async def run_setups(
-    stack: contextlib.AsyncExitStack, cluster: TemporaryCluster, namespace: str, commands: Sequence[str | UserCommand]
+    stack: contextlib.AsyncExitStack, cluster: TemporaryCluster, namespace: str, commands: Sequence[UserCommand]
 ) -> dict[str, str]:
     """Run the commands in order, and return their values. What they leave behind may serve until `stack` closes.
 
@@ -64,7 +61,7 @@ async def run_setups(
     """
     (file := cluster.directory / "setup-output").touch()
     values: dict[str, str] = {}
-    for command in (parse_command(each, "--setup") for each in commands):
+    for command in commands:
         cluster.progress.say(f"Running {command}")
         run = run_in_cluster_network(cluster.name, namespace, command.words, {OUTPUT_VARIABLE: str(file)})
         running = asyncio.ensure_future(stack.enter_async_context(run))
@@ -102,8 +99,7 @@ def fill_requests(options: CheckOptions, values: Mapping[str, str]) -> CheckOpti
 
     requests = [_fill_request(each, values) for each in options.requests]
     headers = [_fill(each, values) for each in options.headers]
-    commands = (parse_command(each, "--traffic") for each in options.traffic)
-    traffic = [replace(each, words=tuple(_fill(word, values) for word in each.words)) for each in commands]
+    traffic = [replace(each, words=tuple(_fill(word, values) for word in each.words)) for each in options.traffic]
     sent = [*parse_requests(requests, headers, (), options.protos), *map(parse_traffic, traffic)]
     return replace(options, headers=headers, parsed_requests=list(dict.fromkeys(sent)))
 

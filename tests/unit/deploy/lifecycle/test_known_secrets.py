@@ -43,9 +43,7 @@ def test_a_line_has_no_value_that_a_followed_cluster_has_just_got(
 
 def test_a_password_stays_only_within_the_names_of_objects(layout: Layout) -> None:
     pod = {"metadata": {"labels": {"app": "synapse-web"}}, "spec": {"containers": [{"name": "synapse-main"}]}}
-    secret_values.known.spare(
-        secret_values.list_names({"metadata": {"name": "my-synapse"}, "spec": {"template": pod}})
-    )
+    known_secrets.learn_objects([{"metadata": {"name": "my-synapse"}, "spec": {"template": pod}}])
     names = "deployment/my-synapse my-synapse-5d9f7-x2k app=synapse-web synapse-main"
     with known_secrets.follow(layout.name):
         add_secret(layout, b"synapse")
@@ -58,7 +56,7 @@ def test_another_process_learns_the_values_that_the_user_gave(layout: Layout) ->
     given = GivenValues()
     given.hide_header("Authorization: Bearer Vk9mQ2xw7Lp0")
     given.remember()
-    known_secrets.share_given_values(layout.name)
+    known_secrets.synchronize(layout.name)
     secret_values.known.clear()
     known_secrets.load_secret_values(layout)
     assert secret_values.known.replace("got Vk9mQ2xw7Lp0") == "got (redacted)"
