@@ -5,17 +5,21 @@ liveness-needs-database:
   only: [dependency-refuses:postgres]
   options: [--outage=6s]
   container:
-    livenessProbe: {tcpSocket: null, httpGet: {path: /items, port: http}, periodSeconds: 1}
-    lifecycle: null
+    livenessProbe:
+      {tcpSocket: null, httpGet: {path: /items, port: http}, periodSeconds: 1, terminationGracePeriodSeconds: 1}
   apps: {django: {}, express: {}}
 liveness-shares-threads:
   about: Requests that wait for the database use every thread, so none is left for the liveness probe.
   finds: [workers-exhausted]
   only: [dependency-hangs:postgres]
-  options: [--outage=12s]
+  options: [--outage=6s, --timeout=5s]
   container:
-    livenessProbe: {tcpSocket: null, httpGet: {path: /healthz, port: http}, periodSeconds: 1, timeoutSeconds: 1}
-    lifecycle: null
+    livenessProbe:
+      tcpSocket: null
+      httpGet: {path: /healthz, port: http}
+      periodSeconds: 1
+      timeoutSeconds: 1
+      terminationGracePeriodSeconds: 1
   apps:
     django:
       requests: [--request=GET ingress/web/items, --request=GET ingress/web/healthz]
@@ -59,9 +63,10 @@ keeps-dead-connections:
       replace:
         server.mjs: {", socketTimeout: 5000": "", "keepAlive: 10_000": "keepAlive: 600_000"}
     django:
+      # Its spare threads open new connections, so only some are stuck.
+      finds: [risk waits-on-dead-connection]
       replace:
         settings.py: {", **TCP_TIMEOUTS": ""}
-        gunicorn.conf.py: {threads = 8: threads = 4}
 keeps-dead-cache-connection:
   about: The same for an optional cache, so that requests succeed but never use it again.
   finds: [waits-on-dead-connection]

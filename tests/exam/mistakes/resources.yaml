@@ -92,8 +92,12 @@ probes-queue-behind-requests:
     django:
       finds: [liveness-fails-under-load]
       container:
-        livenessProbe: {tcpSocket: null, httpGet: {path: /healthz, port: http}, periodSeconds: 1, timeoutSeconds: 1}
-        lifecycle: null
+        livenessProbe:
+          tcpSocket: null
+          httpGet: {path: /healthz, port: http}
+          periodSeconds: 1
+          timeoutSeconds: 1
+          terminationGracePeriodSeconds: 1
       replace:
         shop/urls.py: {"def items(request):": "def items(request):\n    __import__('time').sleep(0.5)"}
     php:

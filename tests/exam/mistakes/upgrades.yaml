@@ -83,7 +83,9 @@ new-liveness-needs-database:
   only: [step, dependency-refuses:postgres]
   options: [--outage=6s]
   step:
-    container: {livenessProbe: {tcpSocket: null, httpGet: {path: /items, port: http}, periodSeconds: 1}}
+    container:
+      livenessProbe:
+        {tcpSocket: null, httpGet: {path: /items, port: http}, periodSeconds: 1, terminationGracePeriodSeconds: 1}
   apps: {django: {}, express: {}}
 selector-has-version:
   about: The Service selects the version, so it has no endpoints until a new pod is ready.
