@@ -1,7 +1,7 @@
 """Builds the exam's images with `argosy image from-packages`, and keeps each under a digest of its inputs.
 
 An image has a runtime and libraries. The programs are mounted from a ConfigMap, so that a mistake needs no new image.
-Only what must be compiled, which is in an application's `build` directory, is part of its image.
+Only what must be compiled, which is in an application's `compiled` directory, is part of its image.
 """
 
 import fcntl
@@ -150,7 +150,7 @@ RECIPES = {
         "grpcio==1.86.1",
         "grpcio-health-checking==1.86.1",
         "grpcio-reflection==1.86.1",
-        sources=APPS / "grpc/build",
+        sources=APPS / "grpc/compiled",
     ),
     "node": Recipe(
         ["libstdc++6", "libatomic1"],
@@ -162,7 +162,7 @@ RECIPES = {
         ["php8.2-fpm", "nginx-light"],
         without=["*/perl*", "*/libperl*", "/usr/lib/file/*", "/usr/lib/php/*", "/usr/bin/php*"],
     ),
-    "go": Recipe(["netbase"], add=_add_go, sources=APPS / "go/build"),
+    "go": Recipe(["netbase"], add=_add_go, sources=APPS / "go/compiled"),
     "ruby": Recipe(["puma", "ruby-sinatra", "ruby-pg"], without=["/usr/share/fonts/*", "/usr/share/javascript/*"]),
 }
 """Each is built as `exam-NAME:1`."""

@@ -73,3 +73,8 @@ def test_every_case_renders_the_workloads_that_it_must_blame(app: str, tmp_path:
             objects = filter(None, (yaml_io.load(each) for text in texts for each in text.split("\n---\n")))
             names = {f"{each['kind'].lower()}/{each['metadata']['name']}" for each in objects}
             assert {each.workload for each in case.expected} <= names, case.name
+
+
+def test_the_sources_of_every_image_are_in_the_checkout() -> None:
+    """Git ignores a directory with a name such as `build`."""
+    assert all(any(each.sources.iterdir()) for each in RECIPES.values() if each.sources)
