@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from argosy._diagnosis.exec_problem import ExecProblem
 from argosy._diagnosis.pod_trace import Trace
+from argosy._diagnosis.refusals import Refusals
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
@@ -104,11 +105,12 @@ class Lookups:
 
 @dataclass(frozen=True)
 class ProbeResponse:
-    """The response with which an HTTP probe last failed."""
+    """The response with which an HTTP or exec probe last failed."""
 
     status: int
+    """The HTTP status, or the command's exit code."""
     first_line: str
-    """The first line of text in its body, or the title of an HTML page."""
+    """The first line of text in an HTTP body, or the title of an HTML page."""
 
 
 @dataclass(frozen=True)
@@ -145,6 +147,8 @@ class PodFacts:
     """The pod's latest trace by `argosy why --trace`."""
     containers: dict[str, ContainerFacts] = field(default_factory=dict)
     """The facts about those containers of which there are any, by name."""
+    refusals: tuple[Refusals, ...] = ()
+    """The requests for which the pod still lacks the permission. The API server adds them."""
 
     @classmethod
     def unavailable(cls, reason: str) -> PodFacts:

@@ -18,6 +18,7 @@ from argosy.control_plane.apiserver.access.auth.authentication import Authentica
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokenAuthenticator
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
+from argosy.control_plane.apiserver.access.auth.refusals import RefusalLog
 from argosy.control_plane.apiserver.access.auth.signing_keys import LocalSigner, Signer
 from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens
 from argosy.control_plane.apiserver.access.flow.control import FlowControl
@@ -57,7 +58,7 @@ from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolv
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.keys import REFUSALS_PREFIX, REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.leases import LeasePool
 from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSyncer
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
@@ -83,6 +84,7 @@ class ServerComponents:
     catalog: DefinitionCatalog
     allocator: ServiceAllocator
     authorization: AuthorizerChain
+    refusals: RefusalLog
     authentication: Authenticator
     tokens: ServiceAccountTokens | None
     webhooks: WebhookClient
@@ -115,8 +117,8 @@ def build_components(
     allocator = ServiceAllocator(service_ips, config.node_port_range, host.rng)
     feeder.add_key_set(allocator.ports)
     schemas = SchemaRegistry(catalog := DefinitionCatalog.load(listed))
-    rbac = RbacAuthorizer(resources)
-    authorization = AuthorizerChain(modes.build_authorizers(config.authorization_mode, resources, rbac))
+    rbac, refusals = RbacAuthorizer(resources), RefusalLog(store, host)
+    authorization = AuthorizerChain(modes.build_authorizers(config.authorization_mode, resources, rbac), refusals.add)
     tokens, external_signer = _tokens(config, host, network, resources)
     authentication = _authentication(config, host, resources, tokens, http, external_signer=external_signer)
     endpoints = ServiceResolver(resources, host.rng)
@@ -160,6 +162,7 @@ def build_components(
         catalog=catalog,
         allocator=allocator,
         authorization=authorization,
+        refusals=refusals,
         authentication=authentication,
         tokens=tokens,
         webhooks=webhooks,
@@ -315,7 +318,7 @@ def _store(config: Config, host: Host, network: Network, encryption: EncryptionT
     client = EtcdClient(network, config.etcd_servers, tls)
     events = LeasePool(client, host.clock, config.event_ttl_s)
     writer_name = f"{config.advertise_address} {config.listen} {config.listen_grpc} {host.clock.now()}"
-    return EtcdStorage(client, encryption, {EVENTS_KEY_PREFIX: events}, writer_name)
+    return EtcdStorage(client, encryption, {EVENTS_KEY_PREFIX: events, REFUSALS_PREFIX: events}, writer_name)
 
 
 def _tokens(

@@ -124,6 +124,7 @@ class ApiServer:
         tasks = [
             background.spawn(self.components.feeder.run(), "feeder"),
             background.spawn(self.components.etcd_members.run(), "store-members"),
+            background.spawn(self.components.refusals.run(), "refusals"),
         ]
         if (oidc := self.components.authentication.oidc) is not None:
             tasks.append(background.spawn(oidc.run(), "oidc"))

@@ -10,7 +10,7 @@ mistyped fields are errors. These are the types:
 - `change` is a write, with `key`, `rev`, `op` (`create`, `update` or `delete`), the request's fields, and either
   `object` or `patch`. A `delete` has neither.
 - `refusal` is a rejected request, with the request's fields, `code`, `reason`, `message` and a `key` whose name or
-  namespace may be empty.
+  namespace may be empty. If a pod lacked the permission, `uid` is that pod's.
 - `warning` is an API warning for a write, with `key`, the request's fields and `message`.
 - `exit` says that a test's program exited by itself, with `source`, `code` (negative for a signal) and `restarted`.
 - `log` is a line of output, with `text` and `stream`. A container's has `pod` (`namespace/name`), `uid`, `container`

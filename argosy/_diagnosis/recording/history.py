@@ -12,6 +12,7 @@ import msgspec
 from argosy._base import well_known
 from argosy._diagnosis.pod_facts import PodFacts, list_ready_containers
 from argosy._diagnosis.recording.file_format import RecordingLine
+from argosy._diagnosis.refusals import Permission, Refusals, add_up
 from argosy._diagnosis.why.snapshot import ALL_KINDS, NOT_RECORDED, LogKey, Snapshot, qualified_kind
 from argosy._kube import kinds
 from argosy._kube.objects import meta
@@ -21,6 +22,8 @@ from argosy._kube.objects.types import JsonObject
 CRD_RESOURCE: Final = "customresourcedefinitions.apiextensions.k8s.io"
 SNAPSHOT_LOG_LINES: Final = 100
 """How many of each log's last lines go into a snapshot for `argosy._diagnosis.why`."""
+SNAPSHOT_REFUSALS: Final = 1000
+"""How many of a pod's last refused requests are counted for a snapshot."""
 _TIME: Final = itemgetter("t")
 
 
@@ -54,14 +57,21 @@ class History:
         """The log lines by pod UID, container name and restart count."""
         self._facts: dict[str, list[RecordingLine]] = {}
         """The `facts` lines by pod UID."""
+        self._refusals: dict[str, list[RecordingLine]] = {}
+        """The `refusal` lines by the UID of the pod that lacked a permission."""
+        self._rbac_changes: list[RecordingLine] = []
         for line in lines:
             self.add(line)
 
     def add(self, line: RecordingLine) -> None:
-        """Append a line, and index it if it is about an object, a container's log or a pod's facts."""
+        """Append a line, and index it if it is about an object, a container's log, a pod's facts or its requests."""
         self.lines.append(line)
         if line["type"] in ("object", "change"):
             self._by_key.setdefault(line["key"], []).append(line)
+            if line["key"].partition("/")[0].endswith(".rbac.authorization.k8s.io"):
+                self._rbac_changes.append(line)
+        elif line["type"] == "refusal" and "uid" in line:
+            self._refusals.setdefault(line["uid"], []).append(line)
         elif line["type"] == "log" and "pod" in line:
             self._logs.setdefault((line["uid"], line["container"], line["restart"]), []).append(line)
         elif line["type"] == "facts":
@@ -126,7 +136,16 @@ class History:
         return lines[: bisect.bisect(lines, t, key=_TIME)]
 
     def facts_at(self, pod: JsonObject, t: float) -> PodFacts:
-        """Return what a pod's kubelet had reported about it by the Unix time `t`."""
+        """Return what a pod's kubelet and the API servers had reported about it by the Unix time `t`."""
+        # A recording cannot authorize, so any later change of a role or binding may have granted the permission.
+        changes = bisect.bisect(self._rbac_changes, t, key=_TIME)
+        since_s = self._rbac_changes[changes - 1]["t"] if changes else 0.0
+        lines = self._refusals.get(meta.uid(pod), [])
+        lines = lines[bisect.bisect(lines, since_s, key=_TIME) : bisect.bisect(lines, t, key=_TIME)]
+        refusals = add_up(map(_read_refusal, lines[-SNAPSHOT_REFUSALS:]))
+        return replace(self._kubelet_facts_at(pod, t), refusals=refusals)
+
+    def _kubelet_facts_at(self, pod: JsonObject, t: float) -> PodFacts:
         lines = self._facts.get(meta.uid(pod), [])
         if not (count := bisect.bisect(lines, t, key=_TIME)):
             return PodFacts.unavailable(NOT_RECORDED)
@@ -153,6 +172,13 @@ class History:
         cluster = self.lines[0].get("cluster") or well_known.DEFAULT_CLUSTER_NAME
         facts = partial(self.facts_at, t=t)
         return snapshot_type(objects.values(), now=t, logs=logs, complete=complete, cluster=cluster, facts=facts)
+
+
+def _read_refusal(line: RecordingLine) -> Refusals:
+    type_, *path = line["key"].split("/")
+    resource, _, group = type_.partition(".")
+    namespace = path[0] if path[1:] else ""
+    return Refusals(Permission(line["verb"], group, resource, line.get("subresource", ""), namespace), 1, line["t"])
 
 
 class _LogTails(Mapping[LogKey, Sequence[str]]):

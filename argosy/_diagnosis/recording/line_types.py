@@ -61,6 +61,7 @@ class _Refusal(_Request, kw_only=True):
     verb: str
     code: int
     reason: str = ""
+    uid: str = ""
     message: str = ""
 
 

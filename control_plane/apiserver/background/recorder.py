@@ -23,7 +23,8 @@ from argosy._diagnosis.recording.part import PartWriter
 from argosy._diagnosis.recording.system_users import is_system_user
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
-from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, attributes_for_request
+from argosy.control_plane.apiserver.access.auth.refusals import find_pod_uid
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
 from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MAX_FIELD_MANAGER_LENGTH, field_manager_name
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
@@ -206,9 +207,12 @@ class ChangeRecorder:
         )
         message = REDACTED if _has_secret_body(request) and not is_plain else error.message
         attributes = _attributes(request, request.name)
-        self._add_line(
-            "refusal", attributes, field_manager_name(request), message, code=error.code, reason=error.reason
-        )
+        more: dict[str, object] = {"code": error.code, "reason": error.reason}
+        # Admission responds with 403 too, but no permission would help there.
+        pod_uid = find_pod_uid(request.user) if error.code == 403 else ""
+        if pod_uid and not self._pipeline.authorization.authorize(attributes_for_request(request)).allowed:
+            more["uid"] = pod_uid
+        self._add_line("refusal", attributes, field_manager_name(request), message, **more)
 
     def _record_unserved(self, attributes: AuthzAttributes, user_agent: str, error: ApiError) -> None:
         """Record a request for a resource that does not exist, which usually means that its CRD is missing."""

@@ -6,12 +6,15 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from argosy._diagnosis.pod_facts import Listener, PodFacts, fetch_pod_facts
 from argosy._diagnosis.pod_trace import TRACE_ANNOTATION
+from argosy._diagnosis.refusals import Permission
 from argosy._kube.objects.errors import ApiError
 from argosy._sdk.client import Client
 from argosy.testing import Cluster, service_accounts
@@ -119,6 +122,19 @@ def test_host_network_pod_has_only_its_own_listeners(shop: Cluster) -> None:
 
     shop.eventually(lambda: [each.port for each in read_facts(shop, "host").listeners] == [18099])
     assert set(read_facts(shop, "host").lacking) == {"connections", "lookups"}
+
+
+def test_the_api_server_adds_the_requests_that_it_has_refused_the_pod(shop: Cluster, tmp_path: Path) -> None:
+    token = kubectl(shop, "create", "token", "default", "--bound-object-kind=Pod", "--bound-object-name=web").strip()
+
+    config = yaml.safe_load(shop.kubeconfig.read_text())
+    config["users"][0]["user"] = {"token": token}
+    (path := tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
+    assert shop.kubectl_result("get", "secrets", "-n", NAMESPACE, f"--kubeconfig={path}").returncode
+
+    (refused,) = shop.eventually(lambda: read_facts(shop, "web").refusals)
+
+    assert refused.permission == Permission("list", resource="secrets", namespace=NAMESPACE)
 
 
 def test_reading_needs_exactly_the_permission_to_read_that_pods_logs(shop: Cluster) -> None:

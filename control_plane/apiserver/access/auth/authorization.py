@@ -1,6 +1,6 @@
 """Run the authorizers in order, and build the 403 error for a denied request."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from argosy._kube.objects import errors
@@ -18,8 +18,12 @@ if TYPE_CHECKING:
 class AuthorizerChain:
     """Consults a list of authorizers in order, and allows a request as soon as one of them does."""
 
-    def __init__(self, authorizers: Sequence[Authorizer]) -> None:
+    def __init__(
+        self, authorizers: Sequence[Authorizer], on_refusal: Callable[[AuthzAttributes], None] | None = None
+    ) -> None:
+        """Create the chain. `on_refusal` is called for each denied request, but not for access reviews."""
         self._authorizers = tuple(authorizers)
+        self._on_refusal = on_refusal
 
     def authorize(self, action: AuthzAttributes) -> AuthzDecision:
         """Return the first decision that allows the action, or else a denial that combines all reasons."""
@@ -38,6 +42,8 @@ class AuthorizerChain:
         if record is not None:
             record.set_authorization_decision(decision)
         if not decision.allowed:
+            if self._on_refusal is not None:
+                self._on_refusal(action)
             raise forbidden_error(action, decision.reason)
 
 

@@ -25,6 +25,7 @@ PRIVATE_CLAIM: Final = "kubernetes.io"
 LEGACY_ISSUER: Final = "kubernetes/serviceaccount"
 LEGACY_CLAIM_PREFIX: Final = "kubernetes.io/serviceaccount/"
 SERVICE_ACCOUNT_USER_PREFIX: Final = "system:serviceaccount:"
+POD_UID_KEY: Final = "authentication.kubernetes.io/pod-uid"
 MAX_CACHED_TOKENS: Final = 2048
 MAX_TOKEN_CHARS: Final = 16 << 10
 MIN_EXPIRATION_S: Final = 600
@@ -223,7 +224,7 @@ class ServiceAccountTokens:
         if pod:
             bound.append((self._pods, f"{namespace}/{pod.get('name', '')}", pod.get("uid")))
             extra["authentication.kubernetes.io/pod-name"] = (str(pod["name"]),)
-            extra["authentication.kubernetes.io/pod-uid"] = (str(pod["uid"]),)
+            extra[POD_UID_KEY] = (str(pod["uid"]),)
         if node:
             if not pod:  # In a pod-bound token the node is only informational.
                 bound.append((self._nodes, str(node.get("name", "")), node.get("uid")))

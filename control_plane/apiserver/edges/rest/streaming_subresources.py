@@ -11,9 +11,10 @@ from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import requests
 from argosy.control_plane.apiserver.edges.rest.proxying.proxies import ProxySubresourceHandler
-from argosy.control_plane.apiserver.edges.streaming import connect_admission, routes
+from argosy.control_plane.apiserver.edges.streaming import connect_admission, pods, routes
 from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
+from argosy.control_plane.apiserver.edges.streaming.pod_facts import serve_pod_facts
 from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_RECORD_KEY
 from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
@@ -57,6 +58,8 @@ class StreamingSubresources:
             return await routes.serve_component_stream(http, pod, path.subresource, self._component_logs)
         node_name = str(meta.spec(pod).get("nodeName", ""))
         node = parts.resources.require("", "nodes").cache.get(node_name)
+        if node and path.subresource == "log" and pods.requests_facts(pod, query):
+            return await serve_pod_facts(http, pod, node.obj, self._dialer, parts)
         return await routes.serve_pod_stream(
             http, pod, node.obj if node else None, path.subresource, self._dialer, query
         )

@@ -73,9 +73,14 @@ def check_node_exists(pod: JsonObject, node: JsonObject | None) -> None:
         raise status.not_found("", "nodes", str(name))
 
 
+def requests_facts(pod: JsonObject, query: QueryParameters) -> bool:
+    """Return whether a request for a pod's log is for its facts instead. Raises ApiError 400 for an invalid flag."""
+    return _flag(query, FACTS_OPTION) and not component_pods.is_component_pod(pod)
+
+
 def kubelet_log_path(pod: JsonObject, query: QueryParameters) -> str:
     """Return the kubelet API path and query for a log. Raises ApiError 400 or 422 if the options are invalid."""
-    if _flag(query, FACTS_OPTION) and not component_pods.is_component_pod(pod):
+    if requests_facts(pod, query):
         return kubelet_path(FACTS_PATH, pod)
     pairs: list[tuple[str, str]] = []
     errors: list[FieldError] = []
