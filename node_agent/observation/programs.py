@@ -4,15 +4,18 @@ Upstream: Linux's fs/binfmt_script.c, fs/binfmt_elf.c and `bprm_caps_from_vfs_ca
 """
 
 import codecs
+import errno
 import os
 import platform
 import posixpath
 import re
 import stat
 import struct
+import subprocess
 from collections.abc import Collection
 from typing import BinaryIO, Final
 
+from argosy._base import syscalls
 from argosy._diagnosis.exec_problem import ExecProblem
 from argosy.node_agent.observation.container_files import ContainerFiles
 
@@ -22,7 +25,22 @@ MAX_INTERPRETERS: Final = 4
 MAX_SEGMENTS: Final = 64
 _PT_INTERP: Final = 3
 _ELF64_LITTLE_ENDIAN: Final = b"\x7fELF\x02\x01"
-_MACHINES: Final = {62: "x86_64", 183: "aarch64", 21: "ppc64le", 243: "riscv64"}
+_ELF_TYPE_BYTES: Final = 20
+"""How much of an ELF header says which machine it is for."""
+_MACHINES: Final = {
+    3: "i386",
+    8: "mips",
+    21: "ppc64le",
+    22: "s390x",
+    40: "arm",
+    62: "x86_64",
+    183: "aarch64",
+    243: "riscv64",
+    258: "loongarch64",
+}
+_COMPATIBLE: Final = {"x86_64": "i386", "aarch64": "arm"}
+"""The 32-bit programs that a kernel may be built to run."""
+EMULATOR_TIMEOUT_S: Final = 1.0
 _CAPABILITIES: Final = """
 CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE NET_BIND_SERVICE
 NET_BROADCAST NET_ADMIN NET_RAW IPC_LOCK IPC_OWNER SYS_MODULE SYS_RAWIO SYS_CHROOT SYS_PTRACE SYS_PACCT SYS_ADMIN
@@ -72,16 +90,38 @@ def find_exec_problem(
 def _check_binary(files: ContainerFiles, path: str, file: BinaryIO, header: bytes) -> ExecProblem | None:
     if header.startswith(codecs.BOM_UTF8 + b"#!"):
         return ExecProblem("byte order mark", _show(path))
+    if header.startswith(b"\x7fELF") and len(header) >= _ELF_TYPE_BYTES:
+        (number,) = struct.unpack_from(">H" if header[5] == 2 else "<H", header, 18)
+        machine = _MACHINES.get(number, f"ELF machine {number}")
+        if machine not in (platform.machine(), _COMPATIBLE.get(platform.machine())):
+            return ExecProblem("architecture", _show(path), machine, is_certain=_lacks_emulator(header))
     if not header.startswith(_ELF64_LITTLE_ENDIAN) or len(header) < 64:
         # The node may have a handler for another binary format, but hardly for text.
         return None if b"\0" in header else ExecProblem("no shebang", _show(path))
-    machine = _MACHINES.get(struct.unpack_from("<H", header, 18)[0])
-    if machine not in (None, platform.machine()):
-        return ExecProblem("architecture", _show(path), machine or "", is_certain=False)
     loader = _read_loader(file, header)
     if loader.startswith("/") and files.find(loader) is None:
         return ExecProblem("no loader", _show(path), _show(loader))
     return None
+
+
+def _lacks_emulator(header: bytes) -> bool:
+    """Return whether the kernel has no handler for ELF files of this machine.
+
+    A node cannot read the host's binfmt_misc, so this executes the bytes that name the machine. They hold no code.
+    """
+    try:
+        with open(syscalls.memfd_create("elf-header"), "wb", buffering=0) as stub:
+            stub.write(header[:_ELF_TYPE_BYTES])
+            # The kernel does not execute a file that is open for writing.
+            fd = os.open(f"/proc/self/fd/{stub.fileno()}", os.O_RDONLY)
+        with open(fd, "rb"):
+            command = [f"/proc/self/fd/{fd}"]
+            subprocess.run(command, pass_fds=[fd], capture_output=True, timeout=EMULATOR_TIMEOUT_S, check=False)
+    except subprocess.TimeoutExpired:
+        pass
+    except OSError as error:
+        return error.errno == errno.ENOEXEC
+    return False
 
 
 def _read_loader(file: BinaryIO, header: bytes) -> str:

@@ -14,6 +14,7 @@ from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.pod_qos import qos_class
 from argosy._kube.objects.types import JsonObject
+from argosy._kube.variables import expand_variables
 from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.assignments import AssignmentError
@@ -33,7 +34,6 @@ from argosy.node_agent.pod_spec.environment import (
     ContainerConfigError,
     PodRuntimeInfo,
     build_environment,
-    expand_variables,
 )
 from argosy.node_agent.pod_spec.security import container_security, join_target_pid_namespace, sandbox_security
 from argosy.node_agent.pod_spec.sysctls import normalize_name

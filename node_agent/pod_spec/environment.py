@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
+from argosy._kube.variables import expand_variables
 from argosy.node_agent.pod_spec.env_file import read_variable
 from argosy.node_agent.pod_spec.field_refs import DownwardApiError, resolve_field_ref, resolve_resource_field_ref
 
@@ -46,30 +47,6 @@ class PodRuntimeInfo:
     allocatable: Mapping[str, str]
     services: Sequence[JsonObject]
     """The Services to choose from. A pod sees those of its namespace, and default/kubernetes."""
-
-
-def expand_variables(text: str, values: Mapping[str, str], missing: list[str] | None = None) -> str:
-    """Replace $(NAME) by its value, and $$ by a dollar sign. An unknown name stays, and is added to `missing`."""
-    parts: list[str] = []
-    at = 0
-    while True:
-        dollar = text.find("$", at)
-        if dollar < 0 or dollar + 1 >= len(text):
-            return "".join(parts) + text[at:]
-        parts.append(text[at:dollar])
-        following = text[dollar + 1]
-        if following == "$":
-            parts.append("$")
-            at = dollar + 2
-        elif following == "(" and (end := text.find(")", dollar)) > 0:
-            name = text[dollar + 2 : end]
-            if missing is not None and name not in values:
-                missing.append(name)
-            parts.append(values.get(name, f"$({name})"))
-            at = end + 1
-        else:
-            parts.append("$")
-            at = dollar + 1
 
 
 def decode_data(obj: JsonObject, secret: bool) -> dict[str, bytes]:

@@ -19,9 +19,10 @@ from argosy._kube import versions
 from argosy._kube.objects import meta, storage
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
+from argosy._kube.variables import expand_variables
 from argosy.node_agent.machine.machine import NodeContext, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import FilesystemStats, VolumeError, VolumeLocation, WarningRecorder
-from argosy.node_agent.pod_spec.environment import PodRuntimeInfo, expand_variables
+from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import Device, FilesystemMount, Mount, MountPropagation
 from argosy.node_agent.volumes import atomic, mounts, nfs, subpath

@@ -24,7 +24,7 @@ from argosy._diagnosis.why.rules import (
     webhook,
     workload,
 )
-from argosy._diagnosis.why.rules.any_kind import needless_writes, owners, warnings
+from argosy._diagnosis.why.rules.any_kind import deleted, needless_writes, owners, warnings
 from argosy._diagnosis.why.rules.networking import dns, gateway, ingress, service
 from argosy._diagnosis.why.rules.phrases import (
     RuleResult,
@@ -147,8 +147,12 @@ def explain_missing(snapshot: Snapshot, kind: str, namespace: str, name: str) ->
         next_step = "diagnose that object instead", snapshot.why_command(elsewhere[0], requested)
     elif near := closest_name(name, names):
         next_step = "diagnose that object instead", snapshot.why_command(namespace, format_kind_name(kind, near))
+    if events := deleted.list_last_events(snapshot, kind, namespace, name):
+        evidence = "it was deleted, and only its events remain"
+        if kind == "Job":
+            next_step = "to diagnose its pods, run it again and keep it, as `jobs.run` does with keep=True", ""
     finding = Finding(FindingReason.MISSING, requested, "it does not exist", (evidence,), *next_step)
-    return Explanation(requested, namespace, False, finding.cause, (finding,))
+    return Explanation(requested, namespace, False, finding.cause, (finding,), _format_events(snapshot, events))
 
 
 def unwell(
@@ -387,6 +391,10 @@ def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Sequence[Finding
     events = [each for each in events if each.get("reason") != "FailedScheduling"]  # The findings cover these.
     quoted = [line for each in findings for line in each.evidence if len(line) > 20]
     events = [each for each in events if not any(line in str(each.get("message")) for line in quoted)]
+    return _format_events(snapshot, events)
+
+
+def _format_events(snapshot: Snapshot, events: Sequence[JsonObject]) -> tuple[str, ...]:
     lines = []
     for event in events[-MAX_EVENTS:]:
         message = _WHICH_POD.sub("", str(event.get("message") or ""))

@@ -9,7 +9,7 @@ from argosy._diagnosis.why.rules.any_kind.warnings import RECENT_S
 from argosy._diagnosis.why.rules.container import ContainerDiagnoser, build_container_diagnosers, get_container_state
 from argosy._diagnosis.why.rules.kills import evictions, oom_kills
 from argosy._diagnosis.why.rules.networking import service
-from argosy._diagnosis.why.rules.observed import failures
+from argosy._diagnosis.why.rules.observed import failures, permissions
 from argosy._diagnosis.why.rules.phrases import format_object_name, pluralize
 from argosy._diagnosis.why.snapshot import Snapshot, object_kind, to_unix_seconds
 from argosy._kube.objects import conditions, meta
@@ -55,7 +55,7 @@ def list_notes(
 
 
 def _describe_ready_pod(snapshot: Snapshot, pod: JsonObject) -> list[str]:
-    """Return notes about the faults on a ready pod, and about what it has failed to reach since it became ready."""
+    """Return notes about the faults on a ready pod, and about what it has lately failed to reach or was refused."""
     ready = conditions.get(pod, "Ready") or {}
     if ready.get("status") != "True":
         return []
@@ -63,6 +63,8 @@ def _describe_ready_pod(snapshot: Snapshot, pod: JsonObject) -> list[str]:
     since_s = max(to_unix_seconds(ready.get("lastTransitionTime")) + 1, snapshot.now - RECENT_S)
     found = [each.text for each in faults.suspect_pod_faults(snapshot, pod)]
     found = found or list(failures.describe_lasting(snapshot, pod, since_s))
+    # A program without a probe is ready at once, and may make its only attempt within the same second.
+    found += permissions.describe_lasting(snapshot, pod, snapshot.now - RECENT_S)
     return [f"{format_object_name(pod)} is ready, but {each}" for each in found]
 
 

@@ -354,20 +354,28 @@ class Snapshot:
         """Return the object's events, oldest first, optionally only those with one of `reasons`. Events about an
         earlier object with the same name are excluded.
         """
-        kind, namespace, name = str(obj.get("kind", "")), meta.namespace(obj), meta.name(obj)
-        self.has_fetched("Event", namespace, fields=_field("involvedObject.name", name))
-        found = [
+        return [
             event
-            for event in self._events.get((kind, namespace, name), ())
+            for event in self.events_named(str(obj.get("kind", "")), meta.namespace(obj), meta.name(obj))
             # The kubelet uses a node's name as its UID, and a static pod's UID for its mirror pod.
             if event["involvedObject"].get("uid")
-            in (None, "", meta.uid(obj), name, meta.annotations(obj).get(meta.MIRROR))
+            in (None, "", meta.uid(obj), meta.name(obj), meta.annotations(obj).get(meta.MIRROR))
             and (not reasons or event.get("reason") in reasons)
         ]
+
+    def events_named(self, kind: str, namespace: str, name: str) -> list[JsonObject]:
+        """Return the events of all objects that have had this name, oldest first."""
+        self.has_fetched("Event", namespace, fields=_field("involvedObject.name", name))
         return sorted(
-            found,
+            self._events.get((kind, namespace, name), ()),
             key=lambda event: (to_unix_seconds(last_event_timestamp(event)), meta.resource_version(event).zfill(20)),
         )
+
+    def list_warnings(self, kind: str, namespace: str) -> list[JsonObject]:
+        """Return the Warning events about a kind's objects in a namespace, including those that were deleted."""
+        self.has_fetched("Event", namespace, fields="type=Warning")
+        groups = (events for key, events in self._events.items() if key[:2] == (kind, namespace))
+        return [event for events in groups for event in events if event.get("type") == "Warning"]
 
     def fetch_warnings(self, obj: JsonObject) -> None:
         """Ask for the Warning events in an object's namespace. One request serves all objects."""

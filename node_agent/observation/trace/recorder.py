@@ -176,12 +176,13 @@ class CallRecorder:
         obstacle = ""
         if call.error in ("EACCES", "EPERM"):
             obstacle = _describe_owner(files, resolved, call.uid)
-        elif call.error == "ENOENT" and call.access == "run" and files.read_mode(resolved):
+        elif call.error in ("ENOENT", "ENOEXEC") and call.access == "run" and files.read_mode(resolved):
             with contextlib.suppress(OSError):
                 root, working_dir = ContainerFiles([f"/proc/{tid}/root"]), os.readlink(f"/proc/{tid}/cwd")
-                call = replace(
-                    call, exec_problem=find_exec_problem(root, posixpath.join(working_dir, given), working_dir)
-                )
+                problem = find_exec_problem(root, posixpath.join(working_dir, given), working_dir)
+                # After ENOEXEC, a shell runs a script that lacks its #! line by itself.
+                if problem and (call.error == "ENOENT" or problem.defect == "architecture"):
+                    call = replace(call, exec_problem=problem)
         elif call.error == "ENOENT" and mount:
             obstacle = _list_neighbours(tid, files, resolved)
         shown = posixpath.normpath(given) if given.startswith("/") else _VOLUME_VERSION.sub("", resolved)

@@ -2,9 +2,10 @@
 
 import re
 
+from argosy._diagnosis.pod_facts import ProbeResponse
 from argosy._kube.objects.types import JsonObject
+from argosy._kube.variables import expand_variables
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
-from argosy.node_agent.pod_spec.environment import expand_variables
 from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, Runtime, RuntimeFailure
 
 MAX_OUTPUT_BYTES = 10 << 10
@@ -31,4 +32,6 @@ async def probe_exec(runtime: Runtime, action: JsonObject, subject: ProbeTarget,
             return ProbeResult(ProbeOutcome.UNKNOWN, failure.message)
         return ProbeResult(ProbeOutcome.UNKNOWN, f"rpc error: code = Unknown desc = {failure.message}")
     text = (done.stdout + done.stderr)[:MAX_OUTPUT_BYTES].decode("utf-8", "replace")
-    return ProbeResult(ProbeOutcome.SUCCESS if done.exit_code == 0 else ProbeOutcome.FAILURE, text)
+    if done.exit_code == 0:
+        return ProbeResult(ProbeOutcome.SUCCESS, text)
+    return ProbeResult(ProbeOutcome.FAILURE, text, response=ProbeResponse(done.exit_code, ""))

@@ -29,7 +29,7 @@ class ProbeResult:
     error_state: str = "unknown"
     """The state that the Event names if the outcome is UNKNOWN."""
     response: ProbeResponse | None = None
-    """The response with which an HTTP probe failed. As upstream, its body stays out of the Event."""
+    """The response with which an HTTP or exec probe failed. As upstream, an HTTP body stays out of the Event."""
 
 
 @dataclass(frozen=True)

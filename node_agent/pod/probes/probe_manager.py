@@ -95,11 +95,11 @@ class ProbeManager:
         self._paused_until_s = -math.inf
         """The probes of all pods are ignored if they began before this time."""
         self._responses: dict[str, dict[str, dict[str, ProbeResponse]]] = {}
-        """The responses of failing HTTP probes, by pod UID, container name and kind. They outlive a container."""
+        """The responses of failing probes, by pod UID, container name and kind. They outlive a container."""
         self.metrics = ProbeMetrics()
 
     def failed_responses(self, pod_uid: str) -> dict[str, dict[str, ProbeResponse]]:
-        """Return the responses with which the pod's HTTP probes are failing, by container name and kind of probe."""
+        """Return the responses with which the pod's probes are failing, by container name and kind of probe."""
         return {name: dict(by_kind) for name, by_kind in self._responses.get(pod_uid, {}).items() if by_kind}
 
     def readiness_results(self, pod_uid: str) -> Mapping[str, bool]:

@@ -56,6 +56,20 @@ def run_python(program: str) -> dict:
     return workload("Deployment", pods=pods)
 
 
+def use_legacy_token(operator: dict) -> list[dict]:
+    """Give a workload a token that is bound to no pod, so that the API server cannot tell whom it refuses."""
+    metadata = {"annotations": {"kubernetes.io/service-account.name": "default"}}
+    spec = operator["spec"]["template"]["spec"]
+    spec["volumes"].append({"name": "token", "secret": {"secretName": "token"}})
+    mount = {"name": "token", "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount"}
+    spec["containers"][0]["volumeMounts"].append(mount)
+    return [build("v1", "Secret", "token", type="kubernetes.io/service-account-token", metadata=metadata), operator]
+
+
+GRANT_LIST_PODS = [
+    "kubectl create role reader --verb=list --resource=pods",
+    lambda stage: stage.run(BIND_READER.format(stage.namespace)),
+]
 SCENARIOS = [
     Scenario(
         "no-config-map", "references._no_object",
@@ -76,7 +90,7 @@ SCENARIOS = [
         "invalid image name", "must be lower case", values={"IMAGE": IMAGE},
     ),
     Scenario(
-        "no-program", "start_errors._explain_program container.explain_termination",
+        "no-program", "start_errors.explain_program container.explain_termination",
         [pod(container="command: [/bin/serve]")], "pod/web",
         "cannot be started", "fix its command", edit=in_spec(f"containers: [{{name: app, {SLEEP}}}]"),
     ),
@@ -121,7 +135,7 @@ SCENARIOS = [
         WEB, "more memory than its limit", "raise the memory limit",
     ),
     Scenario(
-        "readiness-probe-fails", "container._probe container.explain_not_ready",
+        "readiness-probe-fails", "container.explain_probe container.explain_not_ready",
         [deployment(container="readinessProbe: {httpGet: {port: 8080, path: /up}, periodSeconds: 2}", script=SERVER)],
         WEB, "its readiness probe fails", "or its readinessProbe",
         edit=in_template(container="readinessProbe: {httpGet: {path: /passwd}}"),
@@ -180,7 +194,7 @@ SCENARIOS = [
         "exits with code 0", "give it a long-running command", edit=in_template(container=SLEEP),
     ),
     Scenario(
-        "liveness-probe-fails", "container._probe",
+        "liveness-probe-fails", "container.explain_probe",
         [deployment(container="livenessProbe: {exec: {command: ['false']}, periodSeconds: 1}")], WEB,
         "because its liveness probe fails", "under a tracer",
         then=[deployment(container="livenessProbe: {exec: {command: ['true']}}")],
@@ -197,12 +211,12 @@ SCENARIOS = [
         edit={"metadata": {"annotations": {BODY_SIZE: "8m"}}},
     ),
     Scenario(
-        "forbidden-request", "rbac.explain_forbidden_request", [run_python(LIST_PODS)], WEB,
-        "may not list pods", "create a RoleBinding",
-        then=[
-            "kubectl create role reader --verb=list --resource=pods",
-            lambda stage: stage.run(BIND_READER.format(stage.namespace)),
-        ],
+        "forbidden-request", "rbac.explain_lack permissions.find_cause", [run_python(LIST_PODS)], WEB,
+        "may not list pods", "create a RoleBinding", then=GRANT_LIST_PODS,
+    ),
+    Scenario(
+        "forbidden-legacy-token", "suspects.find_logged_refusal", use_legacy_token(run_python(LIST_PODS)), WEB,
+        "may not list pods", "create a RoleBinding", then=GRANT_LIST_PODS,
     ),
     Scenario(
         "no-load-balancer", "service._no_address",
@@ -220,7 +234,7 @@ SCENARIOS = [
         edit=in_template("resources: {limits: {memory: 64Mi}}"),
     ),
     Scenario(
-        "args-without-entrypoint", "start_errors._explain_program",
+        "args-without-entrypoint", "start_errors.explain_program",
         [deployment(container="command: null, args: ['86400']")], WEB, "cannot be started", "set command too",
         edit=in_template(container="command: [sleep]"),
     ),

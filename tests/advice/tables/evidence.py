@@ -47,7 +47,7 @@ SCENARIOS = [
         "CRLF line ends", "to LF line ends", edit=in_template(container="command: [/app/lf]"), needs_containers=True,
     ),
     Scenario(
-        "volume-hides-probed-file", "container._probe",
+        "volume-hides-probed-file", "container.explain_probe",
         [deployment("volumes: [{name: files, emptyDir: {}}]", "volumeMounts: [{name: files, mountPath: /etc}], "
                     "readinessProbe: {httpGet: {path: /passwd, port: 80}, periodSeconds: 1}",
                     "exec httpd -f -h /etc")],

@@ -4,11 +4,13 @@ from tests.advice.scenario import Scenario, build, deployment, in_template, serv
 
 WEB = "deployment/web"
 LOG = "suspects.find_in_log"
-PROGRAM = "start_errors._explain_program"
+PROGRAM = "start_errors.explain_program"
 SETTINGS = build("v1", "ConfigMap", "settings", data={"run": "#!/bin/sh\nexec sleep 86400\n"})
 VOLUME = "volumes: [{name: settings, configMap: {name: settings}}]"
 MOVE = [{"op": "replace", "path": "/spec/template/spec/containers/0/volumeMounts/0/mountPath", "value": "/settings"}]
 SERVE = "echo ok > /tmp/index.html; exec httpd -f -h /tmp -p 8080"
+ENV = "/spec/template/spec/containers/0/env"
+LEADER, GROUP = "{name: LEADER, value: $(GROUP)-0}", "{name: GROUP, value: ray}"
 STAY = " && exec sleep 86400"
 EMPTY_ETC = deployment(
     "volumes: [{name: new, emptyDir: {}}]", "volumeMounts: [{name: new, mountPath: /etc}]", f"cat /etc/passwd{STAY}"
@@ -28,7 +30,7 @@ def probe_row(name: str, probe: str, cause: str, advice: str, fixed: str, script
     """Return a scenario for a server whose readinessProbe has the fields in `probe`."""
     container = f"ports: [{{containerPort: 8080}}], readinessProbe: {{periodSeconds: 1, {probe}}}"
     mistake = [deployment(container=container, script=script)]
-    return row(name, "container._probe", mistake, cause, advice, in_template(container=fixed))
+    return row(name, "container.explain_probe", mistake, cause, advice, in_template(container=fixed))
 
 
 SCENARIOS = [
@@ -58,6 +60,20 @@ SCENARIOS = [
         [deployment(container="command: [sleep, $TIME], env: [{name: TIME, value: '900'}]")],
         "$TIME reaches the program unexpanded", "$(NAME)", in_template(container="command: [sleep, $(TIME)]"),
     ),
+    row(
+        "variable-defined-too-late", LOG,
+        [deployment(container=f"env: [{LEADER}, {GROUP}]", script=f'[ "$LEADER" = ray-0 ]{STAY}')],
+        "GROUP is defined only after it", "move GROUP before it",
+        [{"op": "move", "from": f"{ENV}/1", "path": f"{ENV}/0"}],
+    ),
+    probe_row(
+        "probe-lacks-program", "exec: {command: [curl, localhost]}", "curl", "an image that contains the command",
+        "readinessProbe: {exec: {command: ['true']}}",
+    ),
+    probe_row(
+        "probe-script-lacks-program", "exec: {command: [sh, -c, curl localhost]}", "exits with code 127",
+        "only programs that the image has", "readinessProbe: {exec: {command: ['true']}}",
+    ),
     probe_row(
         "probe-of-localhost", "httpGet: {host: localhost, port: 8080}", "its host localhost is the node",
         "remove host", "readinessProbe: {httpGet: {host: null}}",
@@ -79,7 +95,7 @@ SCENARIOS = [
         f"command: [sh, -c, '{SERVE}']", "echo listening on 127.0.0.1; exec httpd -f -p 127.0.0.1:8080",
     ),
     row(
-        "liveness-probe-kills-slow-start", "container._probe",
+        "liveness-probe-kills-slow-start", "container.explain_probe",
         [deployment("", "livenessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}", f"sleep 9; {SERVE}")],
         "that the probe allows it to start", "startupProbe",
         in_template(container="startupProbe: {tcpSocket: {port: 8080}, periodSeconds: 1, failureThreshold: 99}"),

@@ -8,6 +8,8 @@ DB = workload("Deployment", pods=template(script=f"{SERVE}8080", app="db"), name
 DB_SERVICE = service("selector: {app: db}, ports: [{port: 8000, targetPort: 8080}]", "shop-db")
 BACKEND = [DB, DB_SERVICE, "kubectl rollout status deployment/db"]
 HEADLESS = service("clusterIP: None", "peers")
+CLIENT_PORT = "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}"
+AWAIT_PEER = f"httpd -p 2380; until nc web-1.peers 2380 </dev/null; do sleep 1; done; {SERVE}8080"
 FAIL = "argosy chaos pod fail app=web -n $(kubectl config view --minify -o jsonpath={..namespace})"
 
 
@@ -65,6 +67,15 @@ SCENARIOS = [
         [HEADLESS, deployment(script="wget -q http://peers/ 2>&1 | grep 'bad address' && exit 1; sleep 86400",
                               container="readinessProbe: {exec: {command: ['true']}, initialDelaySeconds: 5}")],
         WEB, "publishes no DNS names", "set publishNotReadyAddresses", needs_containers=True,
+    ),
+    Scenario(
+        "ordered-peers", "peers.explain_absent_peer",
+        [
+            service("clusterIP: None, publishNotReadyAddresses: true", "peers"),
+            workload("StatefulSet", "replicas: 2, serviceName: peers", template("", CLIENT_PORT, AWAIT_PEER)),
+        ],
+        "statefulset/web", "pod/web-1 is never created", "podManagementPolicy: Parallel",
+        edit=in_spec("podManagementPolicy: Parallel"), needs_containers=True,
     ),
     Scenario(
         "wrong-target-port", "service._find_closed_ports", [deployment(script=f"{SERVE}8080"), service()],

@@ -13,10 +13,11 @@ from argosy._diagnosis.why.explanation import Finding, FindingReason
 from argosy._diagnosis.why.rules import start_errors
 from argosy._diagnosis.why.rules.any_kind import warnings
 from argosy._diagnosis.why.rules.inference import helm_hooks, probes, secret_values, suspects
-from argosy._diagnosis.why.rules.observed import failures, unusual
+from argosy._diagnosis.why.rules.observed import failures, permissions, unusual
 from argosy._diagnosis.why.rules.phrases import (
     Suspicion,
     add_suspicions,
+    append_suspicions,
     format_list,
     format_object_name,
     kubectl_command,
@@ -52,7 +53,6 @@ _EXIT_CODES: Final = {
     143: "terminated, SIGTERM",
 }
 _SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
-_RUNTIME_PREAMBLE: Final = re.compile(r"^.*(?:OCI runtime \w+ failed|unable to start container process): ")
 _NO_LOG: Final = "its log is empty"
 _LOST: Final = ("Unknown", "ContainerStatusUnknown")
 """The reasons that come with a made-up exit code."""
@@ -180,7 +180,7 @@ class ContainerDiagnoser:
         state = f"state: {self.describe_state()}"
         message = str(termination.get("message") or "")
         if termination.get("reason") in _NOT_STARTED:
-            runtime_error = _RUNTIME_PREAMBLE.sub("", message).removesuffix(": unknown")
+            runtime_error = start_errors.read_runtime_error(message) or message
             error = start_errors.explain_start_error(snapshot, pod, self.spec, runtime_error)
             next_step, evidence = self.suggest_change(error.advice), [error.evidence, runtime_error, state]
             return self.build_finding(FindingReason.CANNOT_START, error.cause, evidence, next_step)
@@ -207,7 +207,8 @@ class ContainerDiagnoser:
             )
             finding = self.build_finding(FindingReason.CRASH, cause, evidence, next_step)
             logged = suspects.find_in_log(snapshot, pod, self.spec, evidence)
-            return add_suspicions(finding, [*self._suspect_hook(termination), *logged])
+            finding = add_suspicions(finding, [*self._suspect_hook(termination), *logged])
+            return suspects.add_closed_stdin(finding, self.spec, termination)
         verb = "failed" if meta.spec(pod).get("restartPolicy") == "Never" else "crashes"
         next_step = (
             self._suggest_trace()
@@ -220,7 +221,7 @@ class ContainerDiagnoser:
         finding = add_suspicions(
             replace(finding, role="symptom"), suspects.find_in_log(snapshot, pod, self.spec, evidence)
         )
-        return self._explain_exec_problem(finding)
+        return self._explain_exec_problem(suspects.add_closed_stdin(finding, self.spec, termination))
 
     def _explain_exec_problem(self, crash: Finding) -> Finding:
         """Return the finding that the container's program cannot be started, or else `crash`, perhaps with a hint."""
@@ -245,17 +246,18 @@ class ContainerDiagnoser:
             return [finding]
         run = self._describe_run(has_crashed=finding.reason is FindingReason.CRASH)
         found = failures.find_cause(self.snapshot, self.pod, finding, run)
+        if found[0].reason is not FindingReason.CONNECTION:
+            found = permissions.find_cause(self.snapshot, self.pod, found[0], run)
         if found[0].role == "symptom":
             found = helm_hooks.find_deadlock(self.snapshot, self.pod, self.spec, found[0], run.logs)
         if found[0].role != "symptom":
             return found
         facts = unusual.list_facts(self.snapshot, self.pod, self.spec, run.since_s)
-        padded = list(secret_values.suspect_variables(self.snapshot, self.pod, self.spec))
-        finding = replace(found[0], evidence=(*finding.evidence, *facts))
-        if not finding.possible_causes:
-            return [add_suspicions(finding, padded)]
-        # The others come from the failure itself, so they keep their place and their advice.
-        return [replace(finding, possible_causes=(*finding.possible_causes, *(each.text for each in padded[:1])))]
+        padded = [
+            *suspects.find_logged_refusal(self.snapshot, self.pod, run.logs),
+            *secret_values.suspect_variables(self.snapshot, self.pod, self.spec),
+        ]
+        return [append_suspicions(replace(found[0], evidence=(*finding.evidence, *facts)), padded)]
 
     def _describe_run(self, *, has_crashed: bool) -> failures.Run:
         snapshot, ended = self.snapshot, problem_termination(self.snapshot, self.pod, self.status)
@@ -304,10 +306,10 @@ class ContainerDiagnoser:
             return explain_step(self.snapshot, self.pod, step)
         probe = "startup" if self.spec.get("startupProbe") and not self.status.get("started") else "readiness"
         if self._failure(probe):
-            return self._probe(probe, f"is running, but its {probe} probe fails")
+            return self.explain_probe(probe, f"is running, but its {probe} probe fails")
         spec = self.spec.get(f"{probe}Probe") or {}
         if probes.find_mistake(self.snapshot, self.pod, self.spec, spec, ""):
-            return self._probe(probe, f"is running, but cannot pass its {probe} probe")
+            return self.explain_probe(probe, f"is running, but cannot pass its {probe} probe")
         delay = (
             f"the probe's initialDelaySeconds is {spec['initialDelaySeconds']}"
             if spec.get("initialDelaySeconds")
@@ -406,9 +408,9 @@ class ContainerDiagnoser:
         for probe in ("liveness", "startup"):
             # If the container will not restart, its Killing event does not name the probe.
             if is_final and by_signal and self._failure(probe):
-                return self._probe(probe, f"was killed because its {probe} probe failed")
-            if self._was_killed_by(probe, termination):
-                return self._probe(probe, f"keeps restarting because its {probe} probe fails")
+                return self.explain_probe(probe, f"was killed because its {probe} probe failed")
+        if killer := self.find_killing_probe(termination):
+            return self.explain_probe(killer, f"keeps restarting because its {killer} probe fails")
         started_s = to_unix_seconds(termination.get("startedAt"))
         for event in self.events("FailedPostStartHook"):
             if by_signal and to_unix_seconds(last_event_timestamp(event)) >= started_s - warnings.RECENT_S:
@@ -417,6 +419,12 @@ class ContainerDiagnoser:
                 cause = "was killed because its postStart hook failed"
                 return self.build_finding(FindingReason.CRASH, cause, evidence, next_step)
         return None
+
+    def find_killing_probe(self, termination: JsonObject) -> str:
+        """Return `liveness` or `startup` if that probe's failure ended a run that was restarted, or else ""."""
+        if termination.get("reason") == "OOMKilled":
+            return ""
+        return next((each for each in ("liveness", "startup") if self._was_killed_by(each, termination)), "")
 
     def _was_killed_by(self, probe: str, termination: JsonObject) -> bool:
         # Repeated events are written late or not at all, so an older event suffices for a run killed by a signal.
@@ -434,16 +442,21 @@ class ContainerDiagnoser:
         messages = [str(event.get("message") or "") for event in self.events("Unhealthy")]
         return next((each for each in reversed(messages) if each.lower().startswith(probe)), "")
 
-    def _probe(self, probe: str, cause: str) -> Finding:
+    def explain_probe(self, probe: str, cause: str) -> Finding:
+        """Return the finding about the `readiness`, `liveness` or `startup` probe. `cause` says what it does."""
         spec, failure, log = self.spec.get(f"{probe}Probe") or {}, self._failure(probe), self.log_lines()
         response = probes.describe_response(self.facts, probe)
         evidence = [probes.describe_probe(spec), failure, response, f"state: {self.describe_state()}", *log]
-        if mistake := probes.find_mistake(self.snapshot, self.pod, self.spec, spec, failure):
+        mistake = probes.find_mistake(self.snapshot, self.pod, self.spec, spec, failure)
+        if mistake := mistake or probes.find_unstartable(self.snapshot, self.pod, self.spec, probe, failure):
             why, advice = mistake
             return self.build_finding(FindingReason.PROBE, f"{cause}: {why}", evidence, self.suggest_change(advice))
         advice = f"fix the application, or its {probe}Probe if the probe is wrong"
         next_step = ("statuscode: 404" not in failure and self._suggest_trace()) or self.suggest_change(advice)
-        suspicions = [*self._suspect_children(), *suspects.find_in_log(self.snapshot, self.pod, self.spec, log)]
+        suspicions = self._suspect_children()
+        for text, advice in probes.suspect_port(self.snapshot, self.pod, self.spec, spec, failure):
+            suspicions.append(Suspicion(text, *self.suggest_change(advice)))
+        suspicions += suspects.find_in_log(self.snapshot, self.pod, self.spec, log)
         for text, advice in probes.find_possible_mistakes(self.spec, probe, failure, self.facts):
             suspicions.append(Suspicion(text, *self.suggest_change(advice)))
         finding = self.build_finding(FindingReason.PROBE, cause, evidence, next_step)

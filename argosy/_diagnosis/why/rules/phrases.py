@@ -53,6 +53,13 @@ def add_suspicions(finding: Finding, suspicions: Sequence[Suspicion]) -> Finding
     return replace(finding, possible_causes=texts, advice=advice, command=suspicions[0].command)
 
 
+def append_suspicions(finding: Finding, suspicions: Sequence[Suspicion]) -> Finding:
+    """Return the finding with weaker possible causes. Any that it has keep their place and their advice."""
+    if not finding.possible_causes:
+        return add_suspicions(finding, suspicions)
+    return replace(finding, possible_causes=(*finding.possible_causes, *(each.text for each in suspicions[:1])))
+
+
 def format_kind_name(kind: str, name: str) -> str:
     """Format a kind and a name as a kubectl argument, such as `pvc/data`."""
     return f"{_SHORT.get(kind) or kind.lower()}/{name}"

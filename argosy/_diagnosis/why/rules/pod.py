@@ -101,10 +101,12 @@ def diagnose_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
         summary = "it is Succeeded" if is_hurt else "it completed successfully"
         return RuleResult(summary, _findings(snapshot, pod), sounds_healthy=True)
     summary += " and ready"
-    for each in _statuses(pod):
-        if ended := get_container_state(each, "terminated", "lastState"):
+    for each in build_container_diagnosers(snapshot, pod):
+        if ended := get_container_state(each.status, "terminated", "lastState"):
             ago = snapshot.format_age(ended.get("finishedAt"))
-            summary += f"; container {each.get('name')} was restarted {ago} ago after {describe_exit(ended)}"
+            summary += f"; container {each.name} was restarted {ago} ago after {describe_exit(ended)}"
+            if probe := each.find_killing_probe(ended):
+                summary += f", because its {probe} probe failed"
     summary = "; ".join(filter(None, [summary, policies.describe_egress_limits(snapshot, pod)]))
     found = _findings(snapshot, pod)
     if not found and (wrong_policy := names.explain_dns_policy(snapshot, pod)):
@@ -178,10 +180,11 @@ def _add_pod_causes(
     causes = [
         *pod_network.diagnose_pod_connectivity(snapshot, [pod]),
         *names.find_wrong_dns_policy(snapshot, pod, lines),
-        *rbac.explain_forbidden_request(snapshot, pod, lines),
+        # Only where the API server does not report refusals must the log be believed.
+        *(() if snapshot.facts_of(pod).now_s else rbac.explain_forbidden_request(snapshot, pod, lines)),
         *(finding for each in containers for finding in each.find_unknown_sub_paths()),
     ]
-    if not causes and not any(each.reason is FindingReason.CONNECTION for each in found):
+    if not causes and not any(each.reason in (FindingReason.CONNECTION, FindingReason.RBAC) for each in found):
         return found
     return [
         *causes,

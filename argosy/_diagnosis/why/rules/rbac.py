@@ -1,9 +1,10 @@
 """Explains why a role binding grants nothing, and why a pod's requests to the API server are forbidden."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from argosy._diagnosis.refusals import Permission
 from argosy._diagnosis.why.explanation import Finding, FindingReason
 from argosy._diagnosis.why.rules.phrases import (
     RuleResult,
@@ -73,35 +74,47 @@ def explain_forbidden_request(snapshot: Snapshot, pod: JsonObject, log_lines: It
     found = next(filter(None, (_FORBIDDEN.search(line.replace('\\"', '"')) for line in log_lines)), None)
     if found is None:
         return []
-    account, scope = (found["namespace"], found["account"]), found["scope"] or ""
-    bindings = [
-        *snapshot.index("ClusterRoleBinding", "", _accounts).get(account, ()),
-        *snapshot.index("RoleBinding", scope or account[0], _accounts).get(account, ()),
-    ]
-    resource = f"{found['resource']}.{found['group']}".rstrip(".")
-    where = f"in namespace {scope}" if scope else "across the cluster"
-    cause = f"its ServiceAccount {account[1]} may not {found['verb']} {resource} {where}"
-    evidence = (
-        f"it is bound by {format_list(map(format_object_name, bindings))}" if bindings else "no binding names it"
-    )
-    advice = f"add this permission to a {'Role' if scope else 'ClusterRole'} that is bound to it; list what it has"
+    resource, _, subresource = found["resource"].partition("/")
+    permission = Permission(found["verb"], found["group"], resource, subresource, found["scope"] or "")
+    return explain_lack(snapshot, pod, (found["namespace"], found["account"]), [permission])
+
+
+def _describe_permissions(permissions: Sequence[Permission]) -> str:
+    verbs: dict[str, list[str]] = {}
+    for each in permissions:
+        where = "" if each.path else f" in namespace {each.namespace}" if each.namespace else " across the cluster"
+        verbs.setdefault(each.target + where, []).append(each.verb)
+    return format_list([f"{' or '.join(sorted(some))} {target}" for target, some in sorted(verbs.items())])
+
+
+def explain_lack(
+    snapshot: Snapshot,
+    pod: JsonObject,
+    account: tuple[str, str],
+    permissions: Sequence[Permission],
+    evidence: Sequence[str] = (),
+) -> list[Finding]:
+    """Return the missing roles of a pod's `account`, which is (namespace, name), and then what it may not do."""
+    scopes = {each.namespace for each in permissions}
+    scope = scopes.pop() if len(scopes) == 1 else ""
+    role = "Role" if scope else "ClusterRole"
+    candidates = (("ClusterRoleBinding", ""), ("RoleBinding", scope or account[0]))
+    bindings = [each for kind, at in candidates for each in snapshot.index(kind, at, _accounts).get(account, ())]
+    bound = f"it is bound by {format_list(map(format_object_name, bindings))}" if bindings else ""
+    advice = f"add this permission to a {role} that is bound to it; list what it has"
     user = f"--as=system:serviceaccount:{':'.join(account)}"
     command = snapshot.kubectl_command(scope, "auth", "can-i", "--list", user)
-    if not bindings:
-        advice = f"create a {'Role' if scope else 'ClusterRole'}Binding that grants it this; list what it has"
-        others = [
-            *snapshot.list_objects("RoleBinding", scope or account[0]),
-            *snapshot.list_objects("ClusterRoleBinding"),
-        ]
-        for binding, namespace in [
-            (each, at) for each in others for at, name in _accounts(each) if name == account[1]
-        ][:1]:
-            evidence = (
-                f"{format_object_name(binding)} names the account {account[1]} in namespace {namespace} instead"
-            )
+    # A user who may not list the bindings must not be told that there are none.
+    if not bindings and all(snapshot.has_fetched(*each) for each in candidates):
+        bound, advice = "no binding names it", f"create a {role}Binding that grants it this; list what it has"
+        others = [each for kind, at in reversed(candidates) for each in snapshot.list_objects(kind, at)]
+        namesakes = [(each, at) for each in others for at, name in _accounts(each) if name == account[1]]
+        for binding, namespace in namesakes[:1]:
+            bound = f"{format_object_name(binding)} names the account {account[1]} in namespace {namespace} instead"
             advice = f"if it is meant for this one, set its subject's namespace to {account[0]}"
             command = kubectl_command(snapshot, "edit", binding)
+    cause = f"its ServiceAccount {account[1]} may not {_describe_permissions(permissions)}"
     return [
         *(finding for binding in bindings for finding in _find_missing_role(snapshot, binding)),
-        Finding(FindingReason.RBAC, format_object_name(pod), cause, (evidence,), advice, command),
+        Finding(FindingReason.RBAC, format_object_name(pod), cause, (*evidence, bound), advice, command),
     ]

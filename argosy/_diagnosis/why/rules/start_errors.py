@@ -10,6 +10,7 @@ from argosy._diagnosis.why.snapshot import Snapshot
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
+_RUNTIME_PREAMBLE: Final = re.compile(r"^.*(?:OCI runtime \w+ failed|unable to start container process): ")
 _MOUNT: Final = re.compile(r"\bmount(?:ing|point)?\b|\bmkdir|not a directory|read-only file system", re.IGNORECASE)
 _COMMAND: Final = re.compile(r"\bexec(?:utable|ve)?\b|command", re.IGNORECASE)
 _PROGRAM: Final = re.compile(r"exec: \"([^\"]+)\"|`([^`]+)`")
@@ -44,6 +45,12 @@ class StartError(NamedTuple):
     cause: str
     evidence: str
     advice: str
+
+
+def read_runtime_error(message: str) -> str:
+    """Return the OCI runtime's own words in a kubelet's message, or an empty string if it has none."""
+    found = _RUNTIME_PREAMBLE.match(message)
+    return message[found.end() :].removesuffix(": unknown") if found else ""
 
 
 def find_covering_mount(container: JsonObject, path: str) -> JsonObject | None:
@@ -102,8 +109,15 @@ def _explain_mount(snapshot: Snapshot, pod: JsonObject, container: JsonObject, e
     return StartError(cause, "", "mount a directory only over a directory, and a file (by subPath) over a file")
 
 
-def _explain_program(pod: JsonObject, container: JsonObject, error: str) -> StartError:
-    """Explain why the runtime cannot find or run a container's program."""
+def _strip_quotes(error: str) -> str:
+    """Return only the runtime's own words, without the paths and commands that it quotes."""
+    return re.sub(r"`[^`]*`|\"[^\"]*\"", "", error)
+
+
+def explain_program(pod: JsonObject, container: JsonObject, error: str) -> StartError | None:
+    """Explain why the runtime cannot find or run a container's program, or return None if its error is another."""
+    if not _COMMAND.search(_strip_quotes(error)):
+        return None
     quoted = _PROGRAM.search(error)
     program = (quoted[1] or quoted[2]) if quoted else (container.get("command") or [""])[0]
     path = posixpath.normpath(posixpath.join(container.get("workingDir", ""), program))
@@ -143,10 +157,8 @@ def explain_start_error(snapshot: Snapshot, pod: JsonObject, container: JsonObje
     for pattern, advice in _ADVICE:
         if pattern.search(error):
             return StartError("cannot be started", "", advice)
-    # Only the runtime's own words count, not the paths and commands that it quotes.
-    words = re.sub(r"`[^`]*`|\"[^\"]*\"", "", error)
-    if _COMMAND.search(words):
-        return _explain_program(pod, container, error)
-    if _MOUNT.search(words):
+    if program := explain_program(pod, container, error):
+        return program
+    if _MOUNT.search(_strip_quotes(error)):
         return _explain_mount(snapshot, pod, container, error)
     return StartError("cannot be started", "", "fix the error above")

@@ -14,7 +14,7 @@ from argosy._faults.explore.run.pod.updates import Files, OperatorPod, locate_fi
 from argosy._faults.explore.run.programs import Program
 from argosy._faults.explore.run.world import World
 from argosy._faults.explore.settings import Action, Settings
-from argosy.node_agent.pod_spec.environment import expand_variables
+from argosy._kube.variables import expand_variables
 
 
 async def add_operator(world: World, settings: Settings, command: str) -> Program:

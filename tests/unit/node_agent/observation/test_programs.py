@@ -70,11 +70,28 @@ def test_only_what_execve_would_reject_is_a_problem(
     assert find_problem(setup) == problem
 
 
-def test_another_architecture_is_not_certain_because_it_may_be_emulated(
-    setup: ContainerSetup, tmp_path: Path
+@pytest.mark.parametrize(
+    ("content", "machine"),
+    [
+        (build_elf(machine=OTHER_MACHINE), "aarch64" if OTHER_MACHINE == 183 else "x86_64"),
+        (build_elf(machine=999), "ELF machine 999"),
+        (struct.pack(">6s12xH44x", b"\x7fELF\x02\x02", 22), "s390x"),
+        (struct.pack("<6s12xH32x", b"\x7fELF\x01\x01", 8), "mips"),
+    ],
+    ids=["common", "unknown", "big-endian", "32-bit"],
+)
+def test_another_architecture_is_named(setup: ContainerSetup, tmp_path: Path, content: bytes, machine: str) -> None:
+    write(tmp_path / "volume/run", content)
+    assert (find_problem(setup).defect, find_problem(setup).detail) == ("architecture", machine)
+
+
+def test_another_architecture_is_certain_only_if_the_kernel_has_no_emulator(
+    setup: ContainerSetup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    write(tmp_path / "volume/run", build_elf(machine=OTHER_MACHINE))
-    assert (find_problem(setup).defect, find_problem(setup).is_certain) == ("architecture", False)
+    write(tmp_path / "volume/run", build_elf(machine=999))
+    assert find_problem(setup).is_certain
+    monkeypatch.setattr("subprocess.run", lambda *_, **__: None)  # An emulator starts, and rejects the header.
+    assert not find_problem(setup).is_certain
 
 
 @pytest.mark.parametrize(

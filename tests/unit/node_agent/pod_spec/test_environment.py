@@ -6,11 +6,11 @@ import base64
 import pytest
 
 from argosy._kube.objects.types import JsonObject
+from argosy._kube.variables import expand_variables
 from argosy.node_agent.pod_spec.environment import (
     ContainerConfigError,
     PodRuntimeInfo,
     build_environment,
-    expand_variables,
     service_variables,
 )
 from tests.unit.node_agent.node_world import make_pod

@@ -5,16 +5,17 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy._diagnosis.pod_facts import ContainerFacts
+from argosy._diagnosis.why.rules import start_errors
 from argosy._diagnosis.why.rules.networking import ports
 from argosy._diagnosis.why.rules.observed import listeners
 from argosy._diagnosis.why.rules.phrases import format_list
-from argosy._diagnosis.why.rules.start_errors import UNHIDE_ADVICE
 from argosy._diagnosis.why.snapshot import Snapshot
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
 _TIMEOUT: Final = re.compile(r"deadline exceeded|timed out|timeout", re.IGNORECASE)
 _STATUS: Final = re.compile(r"statuscode: (\d{3})")
+_SHELL_CODES: Final = {126: "it may not execute a program", 127: "it cannot find a program"}
 
 
 def _target(probe: JsonObject) -> JsonObject:
@@ -59,24 +60,52 @@ def find_mistake(
         return why, "remove host from the probe, and have the program listen on all addresses"
     if isinstance(port, str) and port not in [each.get("name") for each in container.get("ports") or ()]:
         return f"the container has no port named {port}", "use the port's number, or give a port that name"
-    number = ports.resolve_target(pod, {"port": port}) if port and not host and "refused" in failure else 0
-    killed = "" if failure.startswith("Readiness") else container["name"]
-    if not number or (closed := listeners.explain_closed_port(snapshot, pod, number, killed=killed)) is None:
-        return None
-    if closed.advice:
+    number, killed = _find_refusing_port(pod, container, probe, failure)
+    if number and (closed := listeners.explain_closed_port(snapshot, pod, number, killed=killed)) and closed.advice:
         return f"it {closed.text}", "have the program listen on all addresses"
-    # A program may open one of its ports long before another, and so may the pod's other containers.
-    own = [
-        each
-        for each in listeners.list_listeners(snapshot, pod, killed=killed) or ()
-        if each.container in ("", container["name"])
-    ]
-    open_ports, declared = (
-        listeners.list_open_ports(pod, own),
-        [each["containerPort"] for each in container.get("ports") or ()],
-    )
-    if open_ports and not (number in declared and set(declared) & set(open_ports)):
-        return f"it {closed.text}", f"probe port {format_list(open_ports)}, or have the program listen on {number}"
+    return None
+
+
+def _find_refusing_port(pod: JsonObject, container: JsonObject, probe: JsonObject, failure: str) -> tuple[int, str]:
+    """Return the pod's port that refuses a probe, or 0, and the container's name if the probe kills it."""
+    host, port = _target(probe).get("host", ""), _target(probe).get("port")
+    number = ports.resolve_target(pod, {"port": port}) if port and not host and "refused" in failure else 0
+    return number, "" if failure.startswith("Readiness") else container["name"]
+
+
+def suspect_port(
+    snapshot: Snapshot, pod: JsonObject, container: JsonObject, probe: JsonObject, failure: str
+) -> Iterator[tuple[str, str]]:
+    """Yield that a probe may have the wrong port, with the advice, if the container listens only on others.
+
+    That is never certain: a program may open its port for peers or metrics long before the one that is probed.
+    """
+    number, killed = _find_refusing_port(pod, container, probe, failure)
+    if not number or (closed := listeners.explain_closed_port(snapshot, pod, number, killed=killed)) is None:
+        return
+    every = listeners.list_listeners(snapshot, pod, killed=killed) or ()
+    open_ports = listeners.list_open_ports(pod, [each for each in every if each.container in ("", container["name"])])
+    declared = {each["containerPort"] for each in container.get("ports") or ()}
+    if open_ports and not (number in declared and declared & set(open_ports)):
+        text = f"the probe has the wrong port: the container {closed.text}"
+        yield text, f"probe port {format_list(open_ports)}, or have the program listen on {number}"
+
+
+def find_unstartable(
+    snapshot: Snapshot, pod: JsonObject, container: JsonObject, kind: str, failure: str
+) -> tuple[str, str] | None:
+    """Return why the command of a container's exec probe of one `kind` cannot start and the advice, or None."""
+    if not (command := ((container.get(f"{kind}Probe") or {}).get("exec") or {}).get("command")):
+        return None
+    if error := start_errors.read_runtime_error(failure):
+        program = start_errors.explain_program(pod, {**container, "command": command, "args": ()}, error)
+        if program is None:
+            return None
+        return f"its command {program.cause}: {error}", f"in its {kind}Probe, {program.advice}"
+    response = snapshot.facts_of(pod).of_container(container["name"]).probe_responses.get(kind)
+    if response and (problem := _SHELL_CODES.get(response.status)):
+        why = f"its command exits with code {response.status}, as a shell does if {problem}"
+        return why, f"have its {kind}Probe call only programs that the image has, or use httpGet or tcpSocket"
     return None
 
 
@@ -107,7 +136,7 @@ def _suspect_status(
 ) -> Iterator[tuple[str, str]]:
     """Yield the possible causes of a status with which a server rejects a probe's request, each with its advice."""
     if status in (403, 404):
-        yield from ((text, UNHIDE_ADVICE) for text in describe_hidden_files(container, facts))
+        yield from ((text, start_errors.UNHIDE_ADVICE) for text in describe_hidden_files(container, facts))
     if status in (401, 403):
         yield "that path needs credentials, which the kubelet does not send", "probe a path that needs none"
     if status == 403:

@@ -95,16 +95,21 @@ def list_failures(snapshot: Snapshot, pod: JsonObject, since_s: float) -> list[F
     return sorted(recent, key=lambda each: -each.seen.last_s)[:MAX_EXAMINED]
 
 
-def _find_mentions(failure: Failure, log: Sequence[str]) -> list[int]:
-    """Return the distance from the end of each line that names a failure's destination."""
-    pattern = re.compile(rf"(?<![\w./-])(?:{'|'.join(map(re.escape, failure.words))})(?![\w-])", re.IGNORECASE)
+def find_mentions(words: Sequence[str], log: Sequence[str]) -> list[int]:
+    """Return the distance from the end of each line that has one of the words for an observed failure."""
+    pattern = re.compile(rf"(?<![\w./-])(?:{'|'.join(map(re.escape, words))})(?![\w-])", re.IGNORECASE)
     return [at for at, line in enumerate(reversed(log)) if pattern.search(line.replace("//", " "))]
+
+
+def is_in_stack_trace(log: Sequence[str], at: int) -> bool:
+    """Return whether the line at this distance from the end is next to indented lines, as in a stack trace."""
+    return any(line[:1].isspace() for line in log[-at - 2 :][:3])
 
 
 def _weigh(pod: JsonObject, failure: Failure, run: Run, *, is_mistake: bool) -> _Certainty:
     """Return how certain it is that a failure is the cause. It `is_mistake` if an object explains it."""
-    mentions = [(at, log) for log in run.logs for at in _find_mentions(failure, log)]
-    if _find_mentions(failure, [run.probe_output]):
+    mentions = [(at, log) for log in run.logs for at in find_mentions(failure.words, log)]
+    if find_mentions(failure.words, [run.probe_output]):
         return _Certainty.CERTAIN
     # A program notices that there is no response only long after its attempt.
     is_dropped = failure.seen.outcome in ("unanswered", "no response")
@@ -113,14 +118,14 @@ def _weigh(pod: JsonObject, failure: Failure, run: Run, *, is_mistake: bool) -> 
         return _Certainty.NONE
     if any(at == 0 for at, _ in mentions):
         return _Certainty.CERTAIN if is_mistake or run.is_blocked else _Certainty.POSSIBLE
-    # An error with a stack trace is next to indented lines, and a retry loop repeats its error.
-    is_stressed = any(line[:1].isspace() for at, log in mentions for line in log[-at - 2 :][:3])
-    is_stressed |= any(len(_find_mentions(failure, log[-LAST_LINES:])) > 1 for log in run.logs)
+    is_stressed = any(is_in_stack_trace(log, at) for at, log in mentions)
+    # A retry loop repeats its error.
+    is_stressed |= any(len(find_mentions(failure.words, log[-LAST_LINES:])) > 1 for log in run.logs)
     if is_stressed or (is_mistake and run.is_waiting and (run.is_blocked or failure.seen.count > 1)):
         return _Certainty.CERTAIN if is_mistake else _Certainty.POSSIBLE
     if not is_mistake or min((at for at, _ in mentions), default=0) >= PARTING_LINES:
         return _Certainty.NONE  # If it has logged the failure, it has gone on with other work.
-    is_configured = bool(_find_mentions(failure, [names.format_settings(pod)]))
+    is_configured = bool(find_mentions(failure.words, [names.format_settings(pod)]))
     is_certain = run.is_blocked and not mentions and (is_dropped or is_configured)
     return _Certainty.CERTAIN if is_certain else _Certainty.POSSIBLE
 
@@ -131,12 +136,16 @@ def find_cause(snapshot: Snapshot, pod: JsonObject, symptom: Finding, run: Run) 
     explained = [(each, each.explain(snapshot, pod)) for each in list_failures(snapshot, pod, run.since_s)]
     for failure, why in sorted(explained, key=lambda each: not (each[1] and each[1].advice)):
         certainty = _weigh(pod, failure, run, is_mistake=bool(why.advice)) if why else _Certainty.NONE
-        if why and certainty is _Certainty.CERTAIN:
+        if why is None or certainty is _Certainty.NONE:
+            continue
+        # The advice for an inference must not remain below an observation that has taken its place.
+        if not why.advice and (certainty is _Certainty.CERTAIN or symptom.possible_causes):
             advice = "correct the address that it uses, or make that address reachable"
-            next_step = why[1:] if why.advice else suggest_spec_change(snapshot, pod, advice)
+            why = Suspicion(why.text, *suggest_spec_change(snapshot, pod, advice))
+        if certainty is _Certainty.CERTAIN:
             evidence = (f"its node observed: {failure.describe(snapshot)}",)
-            return [Finding(FindingReason.CONNECTION, symptom.subject, why.text, evidence, *next_step), symptom]
-        possible += [why] if why and certainty else []
+            return [Finding(FindingReason.CONNECTION, symptom.subject, why.text, evidence, *why[1:]), symptom]
+        possible.append(why)
     return [add_suspicions(symptom, possible)]
 
 
@@ -145,7 +154,7 @@ def describe_lasting(snapshot: Snapshot, pod: JsonObject, since_s: float) -> Ite
     for failure in list_failures(snapshot, pod, since_s):
         logs = (snapshot.log_tail(pod, each["name"]) or () for each in meta.spec(pod)["containers"])
         if (why := failure.explain(snapshot, pod)) and (
-            why.advice or any(0 in _find_mentions(failure, log) for log in logs)
+            why.advice or any(0 in find_mentions(failure.words, log) for log in logs)
         ):
             advice = why.advice or "correct the address"
             yield f"{why.text} ({failure.describe(snapshot)}); if it needs that, {advice}"

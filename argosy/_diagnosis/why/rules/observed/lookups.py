@@ -5,6 +5,7 @@ from typing import Final
 
 from argosy._diagnosis.pod_facts import Lookups
 from argosy._diagnosis.why.rules.networking import dns, names, policies
+from argosy._diagnosis.why.rules.observed import peers
 from argosy._diagnosis.why.rules.phrases import (
     Suspicion,
     closest_name,
@@ -70,6 +71,8 @@ def _explain_service_name(
         advice = f"set the serviceName of its StatefulSet, or else its subdomain, to {name}"
         text = f"pod/{host} has no name under Service {name}, because its subdomain is {subdomain or 'empty'}"
         return Suspicion(text, *suggest_spec_change(snapshot, target, advice))
+    if host and (absent := peers.explain_absent_peer(snapshot, pod, service, host)):
+        return absent
     if not host and (spec.get("clusterIP") != "None" or snapshot.has_ready_endpoint(service) is not False):
         return None
     if selects(service, pod) and namespace == meta.namespace(pod) and not spec.get("publishNotReadyAddresses"):

@@ -62,3 +62,42 @@ def test_change_of_a_config_map_that_a_container_has_copied(age_s: float, is_men
     settings = build_object("ConfigMap", "settings", metadata={"managedFields": writes})
     explanation = explain_first(pod(container={"envFrom": [{"configMapRef": {"name": "settings"}}]}), settings)
     assert explanation.is_healthy and bool(explanation.notes) == is_mentioned
+
+
+def variables(**values: str) -> dict:
+    return {"env": [{"name": name, "value": value} for name, value in values.items()]}
+
+
+@pytest.mark.parametrize(
+    ("container", "suspect"),
+    [
+        (variables(LEADER="$(GROUP)-0", GROUP="ray"), "in variable LEADER, because GROUP is defined only after it"),
+        (variables(GROUP="ray", LEADER="$(GROUP)-0"), ""),
+        (variables(LEADER="$$(GROUP)-0", GROUP="ray"), ""),
+        (variables(PATH="$(PATH):/app"), "the image's variables do not count"),
+        (variables(URL="$(MY_DB_SERVICE_HOST)", PASSWORD="a$(Xk29)b"), ""),
+        ({**variables(URL="$(HOST)"), "envFrom": [{"configMapRef": {"name": "conf"}}]}, ""),
+        ({"args": ["--node=$(NODE_NAME)"]}, "$(NODE_NAME) stays unexpanded in its command"),
+        ({"command": ["sh", "-c", "serve $(HOST)"]}, ""),
+    ],
+)
+def test_the_spec_alone_shows_a_reference_that_stays_unexpanded(container: dict, suspect: str) -> None:
+    found = explain_crash("name or service not known", container).possible_causes
+    assert [suspect in each for each in found] == [True] * bool(suspect)
+
+
+@pytest.mark.parametrize(
+    ("code", "container", "is_suspected"),
+    [
+        (0, {}, True),
+        (0, {"stdin": True}, False),
+        (0, {"command": ["sh", "-c", "httpd; exec cat"]}, True),
+        (0, {"command": ["sh", "-c", "echo done"]}, False),
+        (1, {"command": ["sh", "-c", "httpd\nread key"]}, True),
+        (1, {"command": ["sh", "-c", "read key < /conf"]}, False),
+        (1, {}, False),
+    ],
+)
+def test_a_quick_exit_may_come_from_a_closed_stdin(code: int, container: dict, is_suspected: bool) -> None:
+    (finding,) = explain_first(pod(state=crash_loop_status(code), container=container)).findings
+    assert any("stdin: true" in each for each in finding.possible_causes) == is_suspected
