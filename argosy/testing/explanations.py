@@ -7,10 +7,12 @@ from functools import partial
 from typing import Final
 
 from argosy._base import well_known
-from argosy._diagnosis.why import Explanation, live
+from argosy._diagnosis.why import Explanation, FindingReason, live
+from argosy._diagnosis.why.diagnosis import OLDER_NOTE
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
+from argosy.testing import steps
 from argosy.testing.kubectl import get as kubectl_get
 
 MAX_DIAGNOSES_SHOWN: Final = 5
@@ -54,21 +56,26 @@ async def _objects(client: Client, query: kubectl_get.GetQuery) -> list[JsonObje
 async def diagnose_cluster(client: Client, cluster: str, failure_message: str, begun_s: float = 0.0) -> list[str]:
     """Diagnose the whole cluster, omitting what `failure_message` already covers.
 
-    Objects that are older than the test, which began at `begun_s`, come last, because they may be another test's.
-    A test often notices a container's exit before the pod's status shows it. So if everything looks healthy, wait
+    Objects that the test, which began at `begun_s`, has not used come last, because they may be another test's.
+    A test often fails before a pod's status shows why. So if its objects look healthy or are still starting, wait
     briefly for a pod to change and check again.
     """
-    context = well_known.context_name(cluster)
-    diagnose = partial(live.unwell, client, None, cluster=cluster, context=context, since_s=begun_s)
+    used = [each for step in list(steps.recorded_steps) for each in step.list_references()]
+    diagnose = partial(live.unwell_after_test, client, cluster, begun_s, used)
     found = await diagnose()
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(STATUS_LAG_S):
-            while not found:
+            while _may_show_more(found):
                 seen = (await kubectl_get.run_query(client, _PODS)).watch_points
                 found = await diagnose()
-                if not found:
+                if _may_show_more(found):
                     await kubectl_get.wait_for_change(seen, STATUS_LAG_S)
     return _format_first_few(each for each in found if not _is_already_reported(each, failure_message))
+
+
+def _may_show_more(found: Sequence[Explanation]) -> bool:
+    own = [finding for each in found if OLDER_NOTE not in each.notes for finding in each.findings]
+    return not any(each.gaps for each in found) and all(each.reason is FindingReason.IN_PROGRESS for each in own)
 
 
 def _is_already_reported(explanation: Explanation, failure_message: str) -> bool:

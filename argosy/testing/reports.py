@@ -125,12 +125,13 @@ class FailureReporter:
         found = clusters_of(item) if report.failed or is_kept or is_recorded else []
         if not found:
             return report
-        recorded = self._save_recording(item, report, call, found) if is_recorded else []
         sections = []
         for cluster in found if report.failed else ():
             sections += [spawned.summary() for spawned in cluster.spawned]
             if call.excinfo is None or not is_programming_error(call.excinfo.value):
                 sections += _diagnose(cluster, report.longreprtext, self._begun_s)
+        # The recording is saved only now, so that it reaches as far as what the diagnosis has seen.
+        recorded = self._save_recording(item, report, call, found) if is_recorded else []
         if is_kept:
             for cluster in found:
                 cluster._load_secret_values()
@@ -145,8 +146,7 @@ class FailureReporter:
     ) -> list[str]:
         """Save the test's recording of each cluster in `found`, and return messages for the test report.
 
-        Do nothing if there is no recording or it was already saved. Call this before making further API requests, so
-        that they do not appear in the recording.
+        Do nothing if there is no recording or it was already saved.
         """
         if self._recording is None or self._recording.is_saved:
             return []

@@ -1,4 +1,6 @@
-"""Tracks a test's cluster operations as steps for its recording. Each step costs only a tuple."""
+"""Tracks a test's cluster operations as steps for its recording. A step costs little, because its arguments are
+parsed only if the recording is saved.
+"""
 
 import functools
 import os
@@ -6,18 +8,31 @@ import shlex
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Concatenate, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Concatenate, Final, NamedTuple
 
 from argosy._base.errors import describe_error
 from argosy._base.host import RealClock
 from argosy._kube.objects.types import JsonObject
 from argosy.testing.failures import should_hide_traceback
 
+if TYPE_CHECKING:
+    from argosy._diagnosis.why.step_references import StepReference
+
 MAX_STEPS: Final = 2000
 """How many of a test's most recent steps are kept."""
 MAX_STEP_NAME_CHARS: Final = 300
 """The maximum length of a step's name."""
+MAX_INNER_CALLS: Final = 16
+"""How many of the last operations inside a step are kept, such as the reads of a check that `eventually` repeats."""
 __tracebackhide__ = should_hide_traceback
+
+
+class Call(NamedTuple):
+    """A cluster operation with its arguments."""
+
+    verb: str
+    arguments: Sequence[object]
+    named: Mapping[str, object]
 
 
 class RecordedStep(NamedTuple):
@@ -25,10 +40,15 @@ class RecordedStep(NamedTuple):
 
     started_s: float
     ended_s: float
-    verb: str
-    arguments: Sequence[object]
-    description: object
+    call: Call
+    inner_calls: Sequence[Call]
     failure: str | None
+
+    def list_references(self) -> list[StepReference]:
+        """Return the objects that this operation, or one inside it, is about."""
+        from argosy.testing.kubectl.references import list_references
+
+        return list(dict.fromkeys(each for call in (self.call, *self.inner_calls) for each in list_references(*call)))
 
 
 recorded_steps: deque[RecordedStep] = deque(maxlen=MAX_STEPS)
@@ -42,24 +62,26 @@ def record_as_step[T, S, **P](
     """Return a method decorator that adds each call to the test's recording as a step labeled `verb`.
 
     A step is one cluster operation with its start time, end time and error. Calls made inside another step, such as
-    the reads during a wait, are not recorded.
+    the reads during a wait, are no steps of their own.
     """
 
     def decorate(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
         @functools.wraps(method)
         def call(self: S, /, *arguments: P.args, **named: P.kwargs) -> T:
-            if getattr(_thread, "is_in_step", False):
+            if (inner := getattr(_thread, "inner_calls", None)) is not None:
+                inner.append(Call(verb, arguments, named))
                 return method(self, *arguments, **named)
-            _thread.is_in_step, begun_s, failure = True, RealClock.now(), None
+            _thread.inner_calls = inner = deque[Call](maxlen=MAX_INNER_CALLS)
+            begun_s, failure = RealClock.now(), None
             try:
                 return method(self, *arguments, **named)
             except BaseException as error:
                 failure = describe_error(error)
                 raise
             finally:
-                _thread.is_in_step = False
+                _thread.inner_calls = None
                 recorded_steps.append(
-                    RecordedStep(begun_s, RealClock.now(), verb, arguments, named.get("what"), failure)
+                    RecordedStep(begun_s, RealClock.now(), Call(verb, arguments, named), tuple(inner), failure)
                 )
 
         return call
@@ -72,12 +94,13 @@ def step_lines(parent: str) -> Iterator[JsonObject]:
     `parent`.
     """
     for number, item in enumerate(list(recorded_steps), start=1):
-        words = [str(item.description)] if item.description else map(_format_argument, item.arguments)
-        name = " ".join([item.verb, *words])
+        verb, arguments, named = item.call
+        name = " ".join([verb, *([str(named["what"])] if named.get("what") else map(_format_argument, arguments))])
         if len(name) > MAX_STEP_NAME_CHARS:  # The mark lets the redactor recognize a value that was cut.
             name = f"{name[: MAX_STEP_NAME_CHARS - 1]}…"
         line = {"type": "step", "id": f"{parent}.{number}", "parent": parent, "name": name}
-        yield {**line, "t": item.started_s, "state": "begun"}
+        references = [vars(each) for each in item.list_references()]
+        yield {**line, "t": item.started_s, "state": "begun", **({"references": references} if references else {})}
         outcome = {"state": "passed"} if item.failure is None else {"state": "failed", "message": item.failure}
         yield {**line, "t": item.ended_s, **outcome}
 

@@ -4,6 +4,7 @@ from argosy._diagnosis.pod_facts import PodFacts, PodReport, list_ready_containe
 from argosy._kube.kinds import KINDS
 from argosy._kube.objects.merge_patch import apply_merge_patch
 from argosy.deploy.supervisor.facts_poller import to_line
+from argosy.testing.kubectl.references import list_references
 
 START_TIME_S = 1_800_000_000.0
 CONTROLLERS = "system:kube-controller-manager"
@@ -26,6 +27,11 @@ CRASHING = {
             "lastState": {"terminated": {"exitCode": 3, "reason": "Error"}},
         }
     ],
+}
+NO_IMAGE = {
+    "phase": "Pending",
+    "conditions": [{"type": "Ready", "status": "False"}],
+    "containerStatuses": [{"name": "app", "ready": False, "state": {"waiting": {"reason": "ImagePullBackOff"}}}],
 }
 
 
@@ -88,6 +94,14 @@ class RecordingBuilder:
 
     def begin(self, t: float = 0.0) -> None:
         self.add(t, "step", id=1, state="begun", name="test_it")
+
+    def step(self, t: float, name: str, *, fails_at: float = 0.0) -> None:
+        """Record a step of the test, such as `wait pod/web condition=Ready`, as the pytest plugin does."""
+        verb, *words = name.split()
+        references = [vars(each) for each in list_references(verb, words, {})]
+        step = {"id": f"1.{len(self.lines)}", "parent": 1, "name": name}
+        self.add(t, "step", state="begun", references=references, **step)
+        self.add(fails_at or t, "step", state="failed" if fails_at else "passed", **step)
 
     def fail(self, t: float, message: str = "AssertionError") -> None:
         self.add(t, "step", id=1, state="failed", name="test_it", message=message, place="test_it.py:7")

@@ -9,16 +9,11 @@ from playwright.sync_api import Browser, expect
 from argosy._diagnosis.pod_facts import Listener, PodFacts
 from argosy._diagnosis.ui.actions import ClusterActions
 from tests.page.browser import inspector, open_page, open_view, side_pane, slider_time, url_of
-from tests.page.recordings import CRASHING, START_TIME_S, RecordingBuilder
+from tests.page.recordings import CRASHING, NO_IMAGE, START_TIME_S, RecordingBuilder
 from tests.page.test_following import LiveRun, run, wait_for_time
 
 __all__ = ["run"]
 CLIPBOARD = ["clipboard-read", "clipboard-write"]
-NO_IMAGE = {
-    "phase": "Pending",
-    "conditions": [{"type": "Ready", "status": "False"}],
-    "containerStatuses": [{"name": "app", "ready": False, "state": {"waiting": {"reason": "ImagePullBackOff"}}}],
-}
 
 
 @pytest.fixture
@@ -136,7 +131,7 @@ def test_a_failed_test_gets_its_own_cause_and_not_an_earlier_tests(browser: Brow
     recorded.create(0, "Service", "db", metadata={"namespace": "one"}, spec={"selector": {"app": "bd"}})
     recorded.begin()
     add_wrong_target_port(recorded, 1, "two")
-    recorded.add(3, "step", id=2, parent=1, state="begun", name="wait deployment/db -n two")
+    recorded.step(3, "wait deployment/db condition=Available -n two")
     recorded.fail(4)
     with open_page(browser, url_of(recorded, tmp_path)) as page:
         first, other = (side_pane(page).locator(".finding").nth(at) for at in (0, 1))

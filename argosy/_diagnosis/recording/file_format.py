@@ -28,6 +28,7 @@ mistyped fields are errors. These are the types:
 - `step` is a test's step, with `id`, `state` (`begun`, `passed` or `failed`), `name` and `parent`. A failed one has
   `message`, `place` (`file:line`), `details`, and optionally a `cause` with `text`, `key` and `t`.
   `programming_error` is true if the test raised an exception such as TypeError, for which no cause is suggested.
+  A step that begins may have `references` to objects, each with a `type`, a `namespace`, and a `name` or `labels`.
 - `gap` says that `what` (`objects`, `authors`, `logs` or `processes`) is missing from `since` to `t`, with a `text`.
   A gap in `objects` is followed by an `object` line for each new or changed object, and a `delete` change for each
   removed one.

@@ -9,6 +9,7 @@ import msgspec
 from msgspec import Struct
 
 from argosy._diagnosis.traffic.samples import ProbeSample
+from argosy._diagnosis.why.step_references import StepReference
 from argosy._kube.objects.types import JsonObject
 
 _Time = Annotated[float, msgspec.Meta(ge=0, le=1e11)]
@@ -128,6 +129,7 @@ class _Step(_Line, kw_only=True):
     place: str = ""
     details: str = ""
     programming_error: bool = False
+    references: list[StepReference] = []
 
 
 class _Gap(_Line, kw_only=True):

@@ -45,6 +45,7 @@ from argosy._diagnosis.why.snapshot import (
     qualified_kind,
     to_unix_seconds,
 )
+from argosy._diagnosis.why.step_references import StepReference, find_referenced
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
@@ -156,20 +157,27 @@ def explain_missing(snapshot: Snapshot, kind: str, namespace: str, name: str) ->
 
 
 def unwell(
-    snapshot: Snapshot, namespace: str | None = None, kinds: Sequence[str] = (), *, since_s: float = 0.0
+    snapshot: Snapshot,
+    namespace: str | None = None,
+    kinds: Sequence[str] = (),
+    *,
+    since_s: float = 0.0,
+    used: Sequence[StepReference] = (),
 ) -> list[Explanation]:
     """Explain the unhealthy objects in one or all namespaces, and unhealthy nodes, with the likely root cause first.
 
     An owned object is reported under its owner. Similar pods are reported once, and so is the evidence for a shared
     cause. With `kinds`, such as `Pod`, only objects of those kinds are reported, whether or not they have owners.
-    Namespaced objects that were created before a test's start `since_s` are listed last, with a note.
+    Namespaced objects that a test has neither changed since its start `since_s` nor `used` are listed last, with a
+    note.
     """
     if namespace and snapshot.is_known_missing("Namespace", "", namespace):
         return [explain_missing(snapshot, "Namespace", "", namespace)]
     found = list(_find_unhealthy(snapshot, namespace or "", kinds))
     found.sort(key=lambda each: (_RANKS[each[1].findings[0].reason], _KIND_RANKS.get(each[0], len(RULES_BY_KIND))))
+    own = _list_with_owners(snapshot, find_referenced(snapshot, used))
     if since_s:
-        found.sort(key=lambda each: _is_older(snapshot, each[0], each[1], since_s))
+        found.sort(key=lambda each: _is_older(snapshot, each[0], each[1], since_s, own))
     reported: set[tuple[str, str, str]] = set()
     result = []
     for kind, each in found:
@@ -185,15 +193,27 @@ def unwell(
             again = replace(again, role=finding.role)
             findings.append(again if key in reported else finding)
             reported.add(key)
-        age = [OLDER_NOTE] if since_s and _is_older(snapshot, kind, each, since_s) else []
+        age = [OLDER_NOTE] if since_s and _is_older(snapshot, kind, each, since_s, own) else []
         result.append(replace(each, findings=tuple(findings), notes=(*each.notes, *age)))
     return result
 
 
-def _is_older(snapshot: Snapshot, kind: str, explanation: Explanation, since_s: float) -> bool:
+def _list_with_owners(snapshot: Snapshot, objects: Sequence[JsonObject]) -> set[str]:
+    """Return the UIDs of these objects and of the controllers above them."""
+    uids: set[str] = set()
+    for _ in range(MAX_OWNER_DEPTH):
+        uids.update(map(meta.uid, objects))
+        refs = [(meta.namespace(obj), ref) for obj in objects if (ref := meta.controller_of(obj))]
+        above = (snapshot.get(qualified_kind(ref["apiVersion"], ref["kind"]), at, ref["name"]) for at, ref in refs)
+        objects = list(filter(None, above))
+    return uids
+
+
+def _is_older(snapshot: Snapshot, kind: str, explanation: Explanation, since_s: float, own: set[str]) -> bool:
     obj = snapshot.get(kind, explanation.namespace, explanation.subject.partition("/")[2]) or {}
     created_s = to_unix_seconds(meta.metadata(obj).get("creationTimestamp"))
-    return bool(explanation.namespace) and created_s < int(since_s)
+    changed_s = max(created_s, warnings.last_change_s(obj))
+    return bool(explanation.namespace) and changed_s < int(since_s) and meta.uid(obj) not in own
 
 
 def list_unchecked(snapshot: Snapshot, namespace: str | None, kinds: Sequence[str] = ()) -> list[str]:

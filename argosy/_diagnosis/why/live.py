@@ -12,6 +12,7 @@ import contextlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from argosy._base import well_known
@@ -37,6 +38,7 @@ from argosy._diagnosis.why.snapshot import (
     object_kind,
     qualified_kind,
 )
+from argosy._diagnosis.why.step_references import StepReference
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
@@ -123,10 +125,15 @@ async def unwell(
         notes += mentioned
     if unchecked is not None:
         unchecked += diagnosis.list_unchecked(fetcher.snapshot(), namespace, kinds)
-    if fetcher.gaps:
-        whole = format_kind_name("Namespace", namespace) if namespace else "the cluster"
-        found.append(Explanation(whole, "", False, "the results may be incomplete", gaps=fetcher.gap_lines()))
-    return found
+    return found + fetcher.explain_gaps(namespace)
+
+
+async def unwell_after_test(
+    client: Client, cluster: str, since_s: float, used: Sequence[StepReference]
+) -> list[Explanation]:
+    """Explain all unhealthy objects, first those that a test has changed since its start `since_s`, or has `used`."""
+    fetcher = _SnapshotFetcher(client, TIMEOUT_S, None, cluster, well_known.context_name(cluster), "")
+    return await fetcher.run(partial(diagnosis.unwell, since_s=since_s, used=used)) + fetcher.explain_gaps(None)
 
 
 class _SnapshotFetcher:
@@ -162,6 +169,11 @@ class _SnapshotFetcher:
 
     def gap_lines(self) -> tuple[str, ...]:
         return tuple(f"{format_list(dict.fromkeys(what))}: {why}" for why, what in self.gaps.items())[:5]
+
+    def explain_gaps(self, namespace: str | None) -> list[Explanation]:
+        whole = format_kind_name("Namespace", namespace) if namespace else "the cluster"
+        gaps = self.gap_lines()
+        return [Explanation(whole, "", False, "the results may be incomplete", gaps=gaps)] if gaps else []
 
     async def run[T](self, diagnose: Callable[[Snapshot], T]) -> T:
         try:

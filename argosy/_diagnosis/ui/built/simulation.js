@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: b224aad1abc8c5a9c83a4f3b8b74271edb6b255664b8faa42ae084ca86bfeeb4 */
+/* Made by `make page`; do not edit. Sources: 581a6794ff6c2d48429e7a022563679c19b63ccaff82eb2ca3bd2253f0186e7f */
 /* Includes uPlot.
 
 The MIT License (MIT)

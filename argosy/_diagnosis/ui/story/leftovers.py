@@ -7,81 +7,68 @@ taken for the cause of this test's failure.
 import re
 from collections.abc import Collection, Iterable
 from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import Final
 
 from argosy._diagnosis.recording.system_users import is_system_user
 from argosy._diagnosis.ui.story.suspects import HistoryWindow
 from argosy._diagnosis.ui.story.tracks import ObjectChange, TrackedObject
-from argosy._kube.kinds import KINDS
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
 MAX_OWNER_DEPTH: Final = 8
 """The deepest chain of ownership that is followed. Owner references may form a cycle."""
 _NAME: Final = re.compile(r"[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?")
-_MENTION: Final = re.compile(rf"(?:(?<![\w./:-])([A-Za-z]+)(?:\.[a-z0-9.]+)?/)?({_NAME.pattern})")
-_NAMESPACE_FLAG: Final = re.compile(rf"(?<!\S)(?:-n[ =]?|--namespace[ =])({_NAME.pattern})")
 
 
-class _Mention(NamedTuple):
-    """A word in a test's step that may name an object. The type and namespace are empty unless the step has them."""
+class Families:
+    """Groups the objects of a recorded history by their topmost owners."""
 
-    type: str
-    namespace: str
-    name: str
+    def __init__(self, window: HistoryWindow) -> None:
+        self._owners = {change.track: window.tracks.find_owner(change.body) for change in window.changes}
 
-    def fits(self, track: TrackedObject) -> bool:
-        """Return whether nothing in the step rules out an object that has this name."""
-        is_elsewhere = self.namespace and track.namespace and self.namespace != track.namespace
-        # A word that is no built-in type may be a custom resource's short name, or a directory.
-        kinds = [each.kind for each in KINDS.all if self.type in (each.kind.lower(), each.plural, *each.short_names)]
-        return not is_elsewhere and (not kinds or track.kind in kinds)
+    def list_roots(self) -> set[TrackedObject]:
+        """Return the objects that have no owner."""
+        return {track for track, owner in self._owners.items() if owner is None}
 
+    def find_root(self, track: TrackedObject) -> TrackedObject:
+        """Return an object's topmost owner, or the object itself if it has none."""
+        for _ in range(MAX_OWNER_DEPTH):
+            track = self._owners.get(track) or track
+        return track
 
-def _list_mentions(step_names: Iterable[str]) -> dict[str, set[_Mention]]:
-    """Return the mentions in a test's steps by name."""
-    found: dict[str, set[_Mention]] = {}
-    for step in step_names:
-        namespace = next(iter(_NAMESPACE_FLAG.findall(step)), "")
-        for type_, name in _MENTION.findall(step):
-            found.setdefault(name, set()).add(_Mention(type_.lower(), namespace, name))
-    return found
+    def list_relatives(self, tracks: Iterable[TrackedObject]) -> set[TrackedObject]:
+        """Return all objects that have the same topmost owner as one of these."""
+        roots = set(map(self.find_root, tracks))
+        return roots | {track for track in self._owners if self.find_root(track) in roots}
 
 
 class Leftovers:
     """Decides which objects belong to earlier tests. An object belongs to the same test as its topmost owner.
 
-    An owner is a leftover if it is older than the test, the test neither changed nor named it, and it is a custom
-    resource, a CronJob, was already unhealthy, or has a namesake that the test created in another namespace. A
-    healthy Deployment may be the operator, which all tests share. All that was being deleted is a leftover too.
+    An owner is a leftover if it is older than the test, the test neither changed it nor has `referenced` anything
+    under it, and it is a custom resource, a CronJob, owns one of the `suspects`, or has a namesake that the test
+    created in another namespace. Any other Deployment may be the operator, which all tests share. All that was being
+    deleted is a leftover too.
     """
 
     def __init__(
         self,
         window: HistoryWindow,
         begun_s: float,
-        step_names: Iterable[str],
-        unhealthy_before: Collection[TrackedObject],
+        referenced: Collection[TrackedObject],
+        suspects: Collection[TrackedObject],
     ) -> None:
         self._window, self._begun_s = window, begun_s
-        self._owners = {change.track: window.tracks.find_owner(change.body) for change in window.changes}
-        mentions = _list_mentions(step_names)
+        self._root = (families := Families(window)).find_root
         uses = [change for change in window.changes if change.t > begun_s and _is_use(change)]
         used = {change.track for change in uses}
         created = {(each.track.kind, each.track.name) for each in uses if not is_system_user(each.user)}
-        roots = {track for track, owner in self._owners.items() if owner is None}
-        suspect = {self._root(track) for track in unhealthy_before}
+        roots = families.list_roots()
+        suspect = {self._root(track) for track in suspects}
         suspect |= {track for track in roots if track.is_custom or track.kind == "CronJob"}
         namesakes = {track for track in roots - used if (track.kind, track.name) in created}
-
-        def is_named(track: TrackedObject) -> bool:
-            # A step without a namespace, as in `wait(…, namespace=…)`, means the test's own object of that name.
-            fitting = [each for each in mentions.get(track.name, ()) if each.fits(track)]
-            return any(each.namespace or track not in namesakes for each in fitting)
-
-        self._roots = {
-            track for track in (suspect | namesakes) - used if not is_named(track) and track.kind != "Node"
-        }
+        named = {self._root(track) for track in referenced}
+        self._roots = {track for track in (suspect | namesakes) - used - named if track.kind != "Node"}
         ending = _list_ending_namespaces(change for change in window.changes if change.t <= begun_s)
         self._roots |= {
             track for track in roots if (track.namespace or (track.kind == "Namespace" and track.name)) in ending
@@ -110,11 +97,6 @@ class Leftovers:
             faults=() if leftover else window.faults,
             exits=() if leftover else window.exits,
         )
-
-    def _root(self, track: TrackedObject) -> TrackedObject:
-        for _ in range(MAX_OWNER_DEPTH):
-            track = self._owners.get(track) or track
-        return track
 
     def _has_entry(self, entry: JsonObject) -> bool:
         """Return whether a log line, a rejected request or a warning belongs to an earlier test."""

@@ -14,7 +14,9 @@ from argosy._diagnosis.ui.story.suspects import (
     format_times,
     group_by_size,
 )
-from argosy._diagnosis.why.rules.container import describe_exit, get_container_state
+from argosy._diagnosis.ui.story.unhealthy import format_evidence
+from argosy._diagnosis.why import Snapshot
+from argosy._diagnosis.why.rules.container import build_container_diagnosers, describe_exit, get_container_state
 from argosy._kube.objects import meta
 
 MAX_LINE_CHARS: Final = 400
@@ -48,9 +50,9 @@ def find_exits(window: HistoryWindow, *, failed: bool) -> Iterator[LikelyCause]:
             yield LikelyCause(f"{each['source']} {how}", text, None, [*evidence, Evidence(each["t"], f"it {how}")])
 
 
-def find_container_restarts(window: HistoryWindow) -> Iterator[LikelyCause]:
+def find_container_restarts(window: HistoryWindow, snapshot: Snapshot) -> Iterator[LikelyCause]:
     """Yield a likely cause of a test's failure for each container that restarted, even if its pod is healthy
-    again.
+    again. `snapshot` is of the window's end.
     """
     restarts = (
         (change, edit.path[2])
@@ -65,7 +67,13 @@ def find_container_restarts(window: HistoryWindow) -> Iterator[LikelyCause]:
         ended = get_container_state(status, "terminated", "lastState")
         title = f"Container {status.get('name')} of Pod {change.track.name} restarted {format_times(len(same))}"
         evidence = Evidence(change.t, f"it restarted after {describe_exit(ended)}" if ended else "it restarted")
-        yield LikelyCause(title, "", change.track.id, [evidence], "logs")
+        text = ""
+        for container in build_container_diagnosers(snapshot, change.body):
+            if ended and container.name == status.get("name") and (probe := container.find_killing_probe(ended)):
+                title += f", because its {probe} probe failed"
+                finding = container.explain_probe(probe, f"fails its {probe} probe")
+                text = "\n".join([finding.cause, format_evidence(finding)])
+        yield LikelyCause(title, text, change.track.id, [evidence], "logs")
 
 
 def find_logged_errors(window: HistoryWindow) -> Iterator[LikelyCause]:

@@ -7,7 +7,10 @@ sent to the web UI again and replaces the one with the same id.
 import re
 from typing import Any, Final
 
+import msgspec
+
 from argosy._diagnosis.recording.file_format import RecordingLine
+from argosy._diagnosis.why.step_references import StepReference
 from argosy._kube.objects.types import JsonObject
 
 SPAN_GROUPS: Final = ("steps", "faults", "processes", "gaps")
@@ -29,6 +32,8 @@ class SpanTracker:
         self._latest: dict[tuple[str, object], Span] = {}
         """The latest span for each group and id or name in the recording."""
         self._failures: dict[int, RecordingLine] = {}
+        self._references: dict[int, list[StepReference]] = {}
+        """The objects that each step is about, by the ID of its span."""
 
     def take_updates(self) -> dict[str, list[Span]]:
         """Return the spans that began or ended since the last call, by group such as `steps` or `faults`."""
@@ -41,6 +46,8 @@ class SpanTracker:
             parent = self._latest.get(("steps", line.get("parent")))
             place = {"parent": parent["id"], "depth": parent["depth"] + 1} if parent else {"depth": 0}
             self._begin("steps", line["id"], t, text=line.get("name", ""), tone="busy", **place)
+            references = msgspec.convert(line.get("references", []), list[StepReference])
+            self._references[self._latest["steps", line["id"]]["id"]] = references
         if line["state"] != "begun":
             self._end("steps", line["id"], t, tone="bad" if line["state"] == "failed" else "ok")
         if line["state"] == "failed":
@@ -90,13 +97,8 @@ class SpanTracker:
 
         Failed steps within a passing test are ignored, because they were expected to fail.
         """
-        steps = self.by_group["steps"]
-        test = next((step for step in steps if step["depth"] == 0 and step["tone"] == "bad"), None)
-        if test is None:
+        if not (path := self._find_failed_steps()):
             return None
-        path = [test]
-        while (last := self._last_within(path[-1])) and last["tone"] == "bad":
-            path.append(last)
         lines = [self._failures[step["id"]] for step in path]
         failure_fields: JsonObject = {
             name: next(filter(None, (line.get(name) for line in lines)), "") for name in _FAILURE_FIELDS
@@ -106,7 +108,24 @@ class SpanTracker:
             failure_fields["cause"] = cause
         if lines[0].get("programming_error"):
             failure_fields["programming_error"] = True
-        return {"t": path[-1]["until"], "since": test["t"], **failure_fields}
+        return {"t": path[-1]["until"], "since": path[0]["t"], **failure_fields}
+
+    def list_references(self, since: float) -> list[StepReference]:
+        """Return the references of all steps since a time."""
+        return [
+            each for step in self.by_group["steps"] if step["t"] >= since for each in self._references[step["id"]]
+        ]
+
+    def list_awaited(self) -> list[StepReference]:
+        """Return the references of the step that ended the first failed test, if a step did."""
+        return [each for step in self._find_failed_steps() for each in self._references[step["id"]]]
+
+    def _find_failed_steps(self) -> list[Span]:
+        """Return the first failed test, its last step if that has failed, and so on."""
+        path = [step for step in self.by_group["steps"] if step["depth"] == 0 and step["tone"] == "bad"][:1]
+        while path and (last := self._last_within(path[-1])) and last["tone"] == "bad":
+            path.append(last)
+        return path
 
     def _last_within(self, parent: Span) -> Span | None:
         return next((step for step in reversed(self.by_group["steps"]) if step.get("parent") == parent["id"]), None)

@@ -20,13 +20,14 @@ from argosy._diagnosis.recording.system_users import is_system_user
 from argosy._diagnosis.traffic.samples import decode_samples
 from argosy._diagnosis.ui.story import ages, causes, edits, lost_requests, packs, unhealthy
 from argosy._diagnosis.ui.story.display_status import DisplayStatus, compute_display_status
-from argosy._diagnosis.ui.story.leftovers import Leftovers
 from argosy._diagnosis.ui.story.requests import build_request_entry
 from argosy._diagnosis.ui.story.spans import SpanTracker
 from argosy._diagnosis.ui.story.suspects import Evidence, HistoryWindow, LikelyCause
 from argosy._diagnosis.ui.story.tracks import ObjectChange, ObjectTracker, TrackedObject
-from argosy._diagnosis.why.snapshot import last_event_timestamp, to_unix_seconds
+from argosy._diagnosis.why.snapshot import Snapshot, last_event_timestamp, to_unix_seconds
+from argosy._diagnosis.why.step_references import StepReference, find_referenced
 from argosy._kube.kinds import columns
+from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
 MIN_TIME_STEP_S: Final = 1e-6
@@ -34,6 +35,8 @@ LIVE_WINDOW_S: Final = 60.0
 """How much of a live cluster's recent history is searched for problems."""
 LIVE_SAMPLE_PERIOD_S: Final = 5.0
 """How often a live cluster is diagnosed while nothing changes, because some problems show only as time passes."""
+SETTLE_S: Final = 10.0
+"""How long after a test's failure the problem of an object that was still starting may show. pytest sees it too."""
 _LISTS: Final = (
     "objects",
     "looks",
@@ -98,7 +101,9 @@ class TimelineBuilder:
                 self._sample_unhealthy(t)
         self._t = max(self._t, round(until_s - self._metadata["began"], 3))
         self._spans.record_outage(self._t, outage)
-        if self._metadata["live"] and self._t - self._sampled_t >= LIVE_SAMPLE_PERIOD_S:
+        # The problem of a ready pod ends with time alone.
+        may_pass = self._metadata["live"] or any(wait.looks_ready for wait in self._waits_at(self._t))
+        if may_pass and self._t - self._sampled_t >= LIVE_SAMPLE_PERIOD_S:
             self._sample_unhealthy(self._t)
         self._part["objects"] = [track.as_json() for track in self._tracks.all[known:]]
         self._add_rows(self._changes[changes:])
@@ -224,10 +229,12 @@ class TimelineBuilder:
         if not (entry["usual"] and is_system_user(entry["user"])):
             self._part["refusals"].append(entry)
 
+    def _snapshot_at(self, t: float) -> Snapshot:
+        return self._history.snapshot_at(self._metadata["began"] + t + MIN_TIME_STEP_S, ages.MarkingSnapshot)
+
     def _sample_unhealthy(self, t: float) -> None:
         self._sampled_t = t
-        snapshot = self._history.snapshot_at(self._metadata["began"] + t + MIN_TIME_STEP_S, ages.MarkingSnapshot)
-        found = unhealthy.find_unhealthy_objects(snapshot, self._tracks)
+        found = unhealthy.find_unhealthy_objects(self._snapshot_at(t), self._tracks)
         items = [wait.as_json() for wait in found[: unhealthy.MAX_OBJECTS_PER_SAMPLE]]
         sample = {"items": items, "more": len(found) - len(items)}
         if sample != self._last_waits:
@@ -291,13 +298,8 @@ class TimelineBuilder:
         elif "programming_error" in failure:
             found = []
         else:
-            before = {wait.track for wait in self._waits_at(failure["since"])}
-            steps = [
-                step for step in self._spans.by_group["steps"] if step["depth"] and step["t"] >= failure["since"]
-            ]
             window = self._history_window(0.0, failure["t"])
-            leftovers = Leftovers(window, failure["since"], [step["text"] for step in steps], before)
-            found = causes.rank_failure_causes(self._waits_at(failure["t"]), leftovers)
+            found = causes.rank_failure_causes(self._describe_scene(window, failure["since"]))
             now_s = self._metadata["began"] + failure["t"]
             found = [
                 replace(each, title=ages.fill_in(each.title, now_s), text=ages.fill_in(each.text, now_s))
@@ -307,6 +309,30 @@ class TimelineBuilder:
             if "cause" in failure:
                 found.insert(0, self._read_cause(failure["cause"]))
         return [suspect.as_json() for suspect in found]
+
+    def _describe_scene(self, window: HistoryWindow, begun_s: float) -> causes.Scene:
+        snapshot = self._snapshot_at(window.t)
+
+        def resolve(references: Iterable[StepReference]) -> set[TrackedObject]:
+            objects = find_referenced(snapshot, references)
+            found = (self._tracks.find_by_reference({"kind": obj["kind"], **meta.metadata(obj)}) for obj in objects)
+            return set(filter(None, found))
+
+        before = {wait.track for wait in self._waits_at(begun_s)}
+        referenced, awaited = resolve(self._spans.list_references(begun_s)), resolve(self._spans.list_awaited())
+        return causes.Scene(window, snapshot, begun_s, self._settle(window), before, referenced, awaited)
+
+    def _settle(self, window: HistoryWindow) -> list[unhealthy.UnhealthyObject]:
+        """Return the unhealthy objects at a test's failure, with what became of those that had only just begun."""
+        found = {wait.track: wait for wait in self._waits_at(window.t)}
+        existing = {change.track for change in window.changes}
+        first = bisect.bisect(self._samples, window.t, key=itemgetter(0))
+        for t, waits in self._samples[first : bisect.bisect(self._samples, window.t + SETTLE_S, key=itemgetter(0))]:
+            for wait in waits:
+                known = found.get(wait.track)
+                if (known.is_in_progress if known else wait.track not in existing) and not wait.is_in_progress:
+                    found[wait.track] = replace(wait, delay_s=t - window.t)
+        return list(found.values())
 
     def _read_cause(self, cause: JsonObject) -> LikelyCause:
         """Return the cause that a failed test names itself, as `argosy explore` does."""

@@ -52,6 +52,8 @@ class LikelyCause:
     """Whether it belongs to an earlier test, and so is never presented as the likely cause."""
     symptom: bool = False
     """Whether it only says what was observed, and so is never presented as the likely cause either."""
+    label: str = ""
+    """The words with which `argosy why` introduces a symptom."""
 
     def as_json(self) -> JsonObject:
         """Return this likely cause in the web UI's JSON format, with at most the last `MAX_EVIDENCE` observations."""

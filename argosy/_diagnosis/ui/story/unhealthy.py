@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy._diagnosis import why
+from argosy._diagnosis.ui.story.display_status import compute_display_status
 from argosy._diagnosis.ui.story.tracks import ObjectTracker, TrackedObject
 from argosy._diagnosis.why.rules.phrases import format_object_name
 from argosy._kube.objects.types import JsonObject
@@ -30,6 +31,10 @@ class UnhealthyObject:
     culprit: TrackedObject
     """The subject of the first finding: the object itself or something that it depends on."""
     finding: why.Finding
+    looks_ready: bool = False
+    """Whether the culprit is a pod that is ready all the same, as between the restarts of a crash loop."""
+    delay_s: float = 0.0
+    """How long after a test's failure this showed."""
 
     @property
     def cause(self) -> str:
@@ -52,17 +57,28 @@ class UnhealthyObject:
         return self.finding.label != "Cause"
 
     @property
+    def is_in_progress(self) -> bool:
+        """Whether it shows no problem, but only an unfinished step."""
+        return self.finding.reason is why.FindingReason.IN_PROGRESS
+
+    @property
     def evidence(self) -> str:
         """The lines that `argosy why` prints below the cause, without the next step."""
-        guesses = (f"Possible cause: {each}" for each in self.finding.possible_causes)
-        return "\n".join([*self.finding.evidence, *guesses])
+        return format_evidence(self.finding)
 
     def as_json(self) -> JsonObject:
         """Return the diagnosis in the web UI's JSON format, with the IDs of the object and of the one to blame."""
-        details = {"subject": self.finding.subject, "cause": self.cause, "evidence": self.evidence}
+        details: JsonObject = {"subject": self.finding.subject, "cause": self.cause, "evidence": self.evidence}
         if self.is_symptom:
             details["label"] = self.finding.label
+        if self.looks_ready:
+            details["looks_ready"] = True
         return {"object": self.track.id, "culprit": self.culprit.id, **details}
+
+
+def format_evidence(finding: why.Finding) -> str:
+    """Return the lines that `argosy why` prints below a finding's cause, without the next step."""
+    return "\n".join([*finding.evidence, *(f"Possible cause: {each}" for each in finding.possible_causes)])
 
 
 def choose_sample_times(times: Sequence[float], objects: int) -> set[float]:
@@ -109,5 +125,7 @@ def find_unhealthy_objects(snapshot: why.Snapshot, tracks: ObjectTracker) -> lis
         if track := named.get((each.namespace, each.subject)):
             first = each.findings[0]
             culprit = named.get((each.namespace, first.subject)) or named.get(("", first.subject))
-            found.append(UnhealthyObject(track, culprit or track, first))
+            culprit = culprit or track
+            status = compute_display_status(culprit, culprit.body or {}, tracks) if culprit.kind == "Pod" else {}
+            found.append(UnhealthyObject(track, culprit, first, status.get("tone") == "ok"))
     return found

@@ -3,7 +3,7 @@
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { Journal } from "./lists/journal.jsx";
 import { usePage } from "./model/place.js";
-import { lastUntil } from "./model/story.js";
+import { lastUntil, likelyCause } from "./model/story.js";
 import { duration } from "./model/words.js";
 import { NotReady } from "./not_ready.jsx";
 import { Evidence } from "./parts/evidence.jsx";
@@ -15,15 +15,15 @@ import { Section } from "./parts/section.jsx";
 export function Cause() {
   const { story } = usePage();
   const { failure, findings } = story;
-  const hasFirst = failure && findings.length > 0 && !findings[0].leftover;
-  const others = hasFirst ? findings.slice(1) : findings;
+  const first = likelyCause(story);
+  const others = first ? findings.slice(1) : findings;
   return (
     <>
       <div class="scroll cause" tabIndex={0} role="group" aria-label="Findings">
         {failure && (
-          <Section title={hasFirst && findings[0].symptom ? "No cause found; observed" : "Likely cause"}>
-            {hasFirst ? (
-              <Finding finding={findings[0]} isFirst />
+          <Section title={first?.symptom ? first.label || "No cause found; observed" : "Likely cause"}>
+            {first ? (
+              <Finding finding={first} isFirst />
             ) : (
               <p class="empty">
                 {failure.programming_error

@@ -1,7 +1,7 @@
 // The list of what is not ready at the current time, and why. It says that all is well only if that is known.
 
 import { usePage } from "./model/place.js";
-import { isDuring, lastUntil } from "./model/story.js";
+import { isDuring, lastUntil, likelyCause } from "./model/story.js";
 import { stoppedProcesses } from "./model/trust.js";
 import { clock, count, status, withAges } from "./model/words.js";
 import { Evidence } from "./parts/evidence.jsx";
@@ -15,9 +15,10 @@ const SHOWN_IN_FULL = 3;
 export function useWaits() {
   const { story, moment, t } = usePage();
   const sample = lastUntil(story.waits, t) ?? { t: 0, items: [], more: 0 };
-  const isOver = ({ object, culprit }) => {
+  // A pod that has become ready since the sample has recovered, but one that was ready at the time has not.
+  const isOver = ({ object, culprit, looks_ready }) => {
     const [own, other] = [object, culprit].map((id) => moment.look(story.objects[id]));
-    return !own || (story.objects[culprit].kind === "Pod" && (!other || other.tone === "ok"));
+    return !own || (story.objects[culprit].kind === "Pod" && (!other || (other.tone === "ok" && !looks_ready)));
   };
   const now = story.about.began + t;
   const aged = (item) => ({ ...item, cause: withAges(item.cause, now), evidence: withAges(item.evidence, now) });
@@ -28,7 +29,8 @@ export function useWaits() {
 export function causeOf({ culprit, subject, cause, label }, object) {
   const text = culprit === object.id ? cause : `${subject}: ${cause}`;
   if (label) return `${label}: ${text}`;
-  return culprit === object.id ? text[0].toUpperCase() + text.slice(1) : text;
+  // A name such as pod/web keeps kubectl's spelling.
+  return culprit === object.id && !/^\S*\//.test(text) ? text[0].toUpperCase() + text.slice(1) : text;
 }
 
 /** Lists the objects that are drawn as failed. A large recording is not diagnosed at every moment. */
@@ -47,7 +49,7 @@ export function NotReady() {
   const items = all.filter((item) => passes(story.objects[item.object], textOf(item)));
   const isPast = story.about.live && place.t !== null;
   // The likely cause above this list already has all of its evidence.
-  const isLikelyCause = (item) => story.failure && story.findings[0]?.object === item.culprit;
+  const isLikelyCause = (item) => likelyCause(story)?.object === item.culprit;
   const stopped = stoppedProcesses(story, t);
   const isAllWell = !unknown && !all.length && !waits.more && !stopped.length;
   // Objects may take a while to show a fault, and never do if it keeps their status from being written.

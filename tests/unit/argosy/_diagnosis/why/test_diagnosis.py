@@ -5,6 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from argosy._diagnosis.why import LogKey, Snapshot, unwell
+from argosy._diagnosis.why.diagnosis import OLDER_NOTE
+from argosy._diagnosis.why.step_references import StepReference
 from argosy._kube.objects import meta
 from tests.unit.argosy._diagnosis.why.objects import (
     NOW,
@@ -75,3 +77,17 @@ def test_the_work_grows_with_the_pods_and_not_with_their_square(monkeypatch: pyt
         return counted.call_count
 
     assert looks(40) < 4.2 * looks(10)
+
+
+@pytest.mark.parametrize(
+    ("used", "is_older"),
+    [
+        (StepReference("Deployment.apps", "shop", "web"), False),
+        (StepReference("po", "shop", labels="app=web"), False),
+        (StepReference("pods", "shop", labels="web=app"), True),
+        (StepReference("service", "shop", "web"), True),
+    ],
+)
+def test_an_object_that_a_test_has_used_is_not_called_older_than_it(used: StepReference, is_older: bool) -> None:
+    (found,) = unwell(Snapshot(deployment(crash_loop_status(1)), now=NOW), since_s=NOW - 5, used=[used])
+    assert (OLDER_NOTE in found.notes) == is_older

@@ -2,6 +2,7 @@
 
 import { createContext } from "preact";
 import { useCallback, useContext, useEffect, useRef, useState } from "preact/hooks";
+import { likelyCause } from "./story.js";
 
 /** URL updates are debounced, because browsers limit how often the URL may change. */
 const SETTLE_MS = 150;
@@ -14,7 +15,7 @@ export const usePage = () => useContext(Page);
 /** Returns the initial state: at the failure with its likely cause open, or else at the end (`t` is null). */
 function opening(story) {
   if (!story.failure) return BLANK;
-  const cause = story.findings[0];
+  const cause = likelyCause(story);
   const object = story.objects[cause?.object]?.key ?? "";
   // A narrow page shows one pane at a time, and starts with the cause.
   const isNarrow = matchMedia("(width < 900px)").matches;

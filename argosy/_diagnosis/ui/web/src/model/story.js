@@ -160,3 +160,8 @@ export function lastUntil(entries, t) {
 export function isDuring(span, t) {
   return span.t <= t && (span.until === null || t < span.until);
 }
+
+/** Returns the finding that a failed test shows first, unless there are only those of earlier tests. */
+export function likelyCause({ failure, findings }) {
+  return failure && findings[0] && !findings[0].leftover ? findings[0] : undefined;
+}

@@ -5,7 +5,7 @@ import pytest
 from argosy._diagnosis.recording.history import resolve_patches
 from argosy._diagnosis.ui import page
 from argosy._diagnosis.ui.story.story import TimelineBuilder
-from tests.page.recordings import CONTROLLERS, CRASHING, RUNNING, RecordingBuilder
+from tests.page.recordings import CONTROLLERS, CRASHING, NO_IMAGE, RUNNING, RecordingBuilder
 
 
 def start_run() -> RecordingBuilder:
@@ -282,7 +282,9 @@ def test_older_object_that_the_test_uses_is_not_a_leftover(use: str) -> None:
     if use == "changes it":
         run.patch(10, old, spec={"size": 2})
     else:
-        run.add(10, "step", id=2, parent=1, state="begun", name="wait widget/old")
+        spec = {"group": "example.com", "names": {"kind": "Widget", "plural": "widgets", "shortNames": ["wg"]}}
+        run.create(9, "CustomResourceDefinition", "widgets.example.com", spec=spec)
+        run.step(10, "wait wg/old condition=Ready")
     first = findings_of(run)[0]
     assert ("rejects requests by operator" in first["title"], first["leftover"]) == (True, False)
 
@@ -290,12 +292,12 @@ def test_older_object_that_the_test_uses_is_not_a_leftover(use: str) -> None:
 @pytest.mark.parametrize(
     ("step", "has_namesake", "is_leftover"),
     [
-        ("wait service/db -n one", False, False),
+        ("wait service/db create -n one", False, False),
         ("kubectl get svc db --namespace=one", True, False),
-        ("wait svc/db", False, False),
-        ("wait svc/db", True, True),
-        ("wait service/db -n two", False, True),
-        ("wait deployment.apps/db", False, True),
+        ("wait svc/db create", True, True),
+        ("wait service/db create -n two", False, True),
+        ("wait deployment.apps/db create -n one", False, True),
+        ("wait service create -l db=main -n one", False, True),
     ],
 )
 def test_a_step_names_an_older_object_only_by_its_kind_and_namespace(
@@ -306,7 +308,7 @@ def test_a_step_names_an_older_object_only_by_its_kind_and_namespace(
     run.begin()
     if has_namesake:
         run.create(1, "Service", "db", metadata={"namespace": "two"}, spec={"type": "ExternalName"})
-    run.add(10, "step", id=2, parent=1, state="begun", name=step)
+    run.step(10, step)
     assert [each["leftover"] for each in findings_of(run) if "app=bd" in each["title"]] == [is_leftover]
 
 
@@ -322,3 +324,44 @@ def test_an_older_pod_that_fails_during_the_test_is_a_leftover_only_with_a_sign_
         run.create(1, "Pod", "api", spec=run.objects[old]["spec"], status=RUNNING)
     run.patch(5, old, "system:node:node-1", status=CRASHING)
     assert {each["leftover"] for each in findings_of(run)} == {sign != "none"}
+
+
+@pytest.mark.parametrize(
+    ("status", "is_healed", "first"),
+    [(NO_IMAGE, False, "image"), (CRASHING, True, "crashes"), (CRASHING, False, "Injected fault")],
+    ids=["own cause", "healed fault", "active fault"],
+)
+def test_only_an_active_fault_comes_before_what_was_awaited_and_only_before_a_symptom(
+    status: dict, is_healed: bool, first: str
+) -> None:
+    run = start_run()
+    run.pod(1, "awaited", status=status)
+    for t, state in [(40, "begun"), (41, "healed")][: 1 + is_healed]:
+        run.add(t, "fault", id="1", state=state, kind="partition", targets=[], text="node-1 | cp-1")
+    run.step(42, "wait pod/awaited condition=Ready", fails_at=50)
+    assert first in likely_causes(run)[0]
+
+
+def test_an_older_operator_that_fails_explains_the_awaited_custom_resource() -> None:
+    run = RecordingBuilder()
+    run.node("node-1")
+    spec = {"group": "example.com", "names": {"kind": "Widget"}}
+    run.create(0, "CustomResourceDefinition", "widgets.example.com", spec=spec)
+    operator = run.pod(0, "operator")
+    run.begin()
+    run.create(1, "Widget", "w", spec={}, status={"conditions": [{"type": "Ready", "status": "False"}]})
+    run.patch(2, operator, "system:node:node-1", status=CRASHING)
+    run.step(3, "wait widget/w condition=Ready", fails_at=50)
+    first = findings_of(run)[0]
+    assert (first["title"], first["leftover"]) == ("Container app crashes with exit code 3", False)
+
+
+def test_a_recording_names_the_permission_that_a_crashing_pod_lacked_until_a_role_changes() -> None:
+    for is_granted in (False, True):
+        run = start_run()
+        uid = run.objects[run.pod(1, "operator", status=CRASHING)]["metadata"]["uid"]
+        add_refusal(run, 2, 403, "jobs.batch/default/", verb="list", uid=uid)
+        if is_granted:
+            run.create(3, "Role", "reader")
+        causes = likely_causes(run)
+        assert any("may not list jobs.batch in namespace default" in each for each in causes) != is_granted
