@@ -126,10 +126,11 @@ class FailureReporter:
         if not found:
             return report
         sections = []
-        for cluster in found if report.failed else ():
-            sections += [spawned.summary() for spawned in cluster.spawned]
-            if call.excinfo is None or not is_programming_error(call.excinfo.value):
-                sections += _diagnose(cluster, report.longreprtext, self._begun_s)
+        if report.failed:
+            for cluster in found:
+                sections += [spawned.summary() for spawned in cluster.spawned]
+                if call.excinfo is None or not is_programming_error(call.excinfo.value):
+                    sections += _diagnose(cluster, report.longreprtext, self._begun_s)
         # The recording is saved only now, so that it reaches as far as what the diagnosis has seen.
         recorded = self._save_recording(item, report, call, found) if is_recorded else []
         if is_kept:

@@ -24,7 +24,7 @@ class StepReference:
 
 def find_referenced(snapshot: Snapshot, references: Iterable[StepReference]) -> list[JsonObject]:
     """Return the existing objects that the references stand for."""
-    found = []
+    found: list[JsonObject] = []
     for each in dict.fromkeys(references):
         if (resource := _find_resource(snapshot, each.type)) is None:
             continue
