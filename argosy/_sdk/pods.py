@@ -208,7 +208,8 @@ class Pods(Resource):
         """
         from argosy._sdk.file_copy import copying
 
-        await copying.upload(self._commands(name, namespace, container), os.fspath(source), destination)
+        async with self._explaining_end(name, namespace):
+            await copying.upload(self._commands(name, namespace, container), os.fspath(source), destination)
 
     async def copy_from(
         self, name: str, source: str, destination: str | os.PathLike[str], *, namespace: str = "", container: str = ""
@@ -216,12 +217,31 @@ class Pods(Resource):
         """Copy a file or directory out of a container, which needs `tar`, and return the path of the copy.
 
         If `destination` is an existing directory, the copy is placed inside it. Symbolic links and special files
-        inside a directory are skipped with a warning. Raises ApiError if the copy fails, or if the container tries
-        to write outside `destination`.
+        inside a directory are skipped with a warning. Raises ApiError if the copy fails, with 400 if the pod has
+        finished, or if the container tries to write outside `destination`.
         """
         from argosy._sdk.file_copy import copying
 
-        return await copying.download(self._commands(name, namespace, container), source, os.fspath(destination))
+        async with self._explaining_end(name, namespace):
+            return await copying.download(self._commands(name, namespace, container), source, os.fspath(destination))
+
+    @contextlib.asynccontextmanager
+    async def _explaining_end(self, name: str, namespace: str) -> AsyncIterator[None]:
+        """Replace the kubelet's "container not found" for a pod that has finished."""
+        try:
+            yield
+        except errors.ApiError as error:
+            from argosy._sdk.watch import is_finished
+
+            pod = {}
+            if error.code in (400, 404, 500):
+                with contextlib.suppress(errors.ApiError):
+                    pod = await self.get(name, namespace=namespace or self.client.namespace or "default")
+            if not is_finished(pod):
+                raise
+            raise errors.bad_request(
+                f"cannot copy files, because pod {name} has finished; to get a Job's files, pass outputs to jobs.run"
+            ) from None
 
     def _commands(self, name: str, namespace: str, container: str) -> Callable[[Sequence[str], bool], Process]:
         return lambda command, stdin: self.open_exec(

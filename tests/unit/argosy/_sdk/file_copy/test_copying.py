@@ -4,6 +4,7 @@ import asyncio
 import subprocess
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
+from typing import ClassVar
 
 import orjson
 import pytest
@@ -14,13 +15,20 @@ from argosy._wire.streaming import remotecommand
 
 
 class LocalExec:
-    """A network whose only call runs a command in the directory `pod`."""
+    """A network that has one pod, and runs its commands in the directory `pod`."""
+
+    status: ClassVar = {"phase": "Running"}
 
     def dial(self, *_: object) -> LocalExec:
         return self
 
     async def close(self) -> None:
         pass
+
+    async def unary(self, *_: object, **_options: object) -> bytes:
+        return pb.Object(
+            json=orjson.dumps({"apiVersion": "v1", "kind": "Pod", "status": self.status})
+        ).SerializeToString()
 
     async def stream(self, _method: str, frames: AsyncIterator[bytes], **_: object) -> AsyncIterator[bytes]:
         options = orjson.loads(pb.ExecFrame.FromString(await anext(frames)).start.options_json)
@@ -89,3 +97,9 @@ def test_a_sync_process(client: SyncClient) -> None:
         process.write(b"a")
         process.close_stdin()
         assert (list(process), process.exit_code) == ([(1, b"a")], 0)
+
+
+def test_a_finished_pod_is_named_as_the_cause(client: SyncClient, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(LocalExec, "status", {"phase": "Succeeded"})
+    with pytest.raises(ApiError, match="pod a has finished"):
+        client.pods.copy_from("a", "absent", "site")
