@@ -19,7 +19,14 @@ if TYPE_CHECKING:
     from argosy._kube.objects.errors import ApiError
     from argosy._kube.objects.types import JsonObject
     from argosy._sdk.blocking.loop_thread import SyncStream
-    from argosy._sdk.blocking.sync_handles import SyncJobs, SyncNodes, SyncPods, SyncProcess, SyncResource
+    from argosy._sdk.blocking.sync_handles import (
+        SyncCronJobs,
+        SyncJobs,
+        SyncNodes,
+        SyncPods,
+        SyncProcess,
+        SyncResource,
+    )
     from argosy._sdk.client import Client
     from argosy._sdk.conflicts import retry_conflicts
     from argosy._sdk.controllers.controller import Context, Controller, ResourceName, run_controllers
@@ -33,9 +40,10 @@ if TYPE_CHECKING:
     from argosy._sdk.custom_resources.objects import CustomObjects, SyncCustomObjects
     from argosy._sdk.custom_resources.resource import CustomResource, crds
     from argosy._sdk.discovery import ApiResource, Discovery, discover
+    from argosy._sdk.handles.cron_jobs import CronJobs
     from argosy._sdk.handles.jobs import Jobs
     from argosy._sdk.handles.nodes import Nodes
-    from argosy._sdk.jobs.results import JobFailed, JobResult
+    from argosy._sdk.jobs.results import Disruption, JobFailed, JobResult, JobWait
     from argosy._sdk.operators.operator import Operator
     from argosy._sdk.operators.options import OperatorOptions
     from argosy._sdk.operators.reconciler import PermanentError, Permission, Reconciler, SyncReconciler
@@ -46,6 +54,7 @@ if TYPE_CHECKING:
     from argosy._sdk.pods import ExecFailed, ExecResult, Pods
     from argosy._sdk.port_forward import PortForward
     from argosy._sdk.process import Process
+    from argosy._sdk.quantities import parse_quantity
     from argosy._sdk.raw_response import RawResponse
     from argosy._sdk.resource import PatchType, Resource
     from argosy._sdk.results import Event, EventType, ObjectList
@@ -63,10 +72,12 @@ __all__ = [
     "Condition",
     "Context",
     "Controller",
+    "CronJobs",
     "CustomObjects",
     "CustomResource",
     "Denied",
     "Discovery",
+    "Disruption",
     "Event",
     "EventRecorder",
     "EventType",
@@ -79,6 +90,7 @@ __all__ = [
     "InformerFactory",
     "JobFailed",
     "JobResult",
+    "JobWait",
     "Jobs",
     "JsonObject",
     "LeaderElector",
@@ -103,6 +115,7 @@ __all__ = [
     "Rule",
     "Scale",
     "SyncClient",
+    "SyncCronJobs",
     "SyncCustomObjects",
     "SyncJobs",
     "SyncNodes",
@@ -117,6 +130,7 @@ __all__ = [
     "discover",
     "generation_changed",
     "meta",
+    "parse_quantity",
     "real_host",
     "retry_conflicts",
     "run_controllers",
@@ -130,7 +144,14 @@ _lazy_names.install_lazy_attributes(
         "argosy._kube.objects.errors": ["ApiError"],
         "argosy._kube.objects.types": ["JsonObject"],
         "argosy._sdk.blocking.loop_thread": ["SyncStream"],
-        "argosy._sdk.blocking.sync_handles": ["SyncJobs", "SyncNodes", "SyncPods", "SyncProcess", "SyncResource"],
+        "argosy._sdk.blocking.sync_handles": [
+            "SyncCronJobs",
+            "SyncJobs",
+            "SyncNodes",
+            "SyncPods",
+            "SyncProcess",
+            "SyncResource",
+        ],
         "argosy._sdk.client": ["Client"],
         "argosy._sdk.conflicts": ["retry_conflicts"],
         "argosy._sdk.controllers.controller": ["Context", "Controller", "ResourceName", "run_controllers"],
@@ -144,9 +165,10 @@ _lazy_names.install_lazy_attributes(
         "argosy._sdk.custom_resources.objects": ["CustomObjects", "SyncCustomObjects"],
         "argosy._sdk.custom_resources.resource": ["CustomResource", "crds"],
         "argosy._sdk.discovery": ["ApiResource", "Discovery", "discover"],
+        "argosy._sdk.handles.cron_jobs": ["CronJobs"],
         "argosy._sdk.handles.jobs": ["Jobs"],
         "argosy._sdk.handles.nodes": ["Nodes"],
-        "argosy._sdk.jobs.results": ["JobFailed", "JobResult"],
+        "argosy._sdk.jobs.results": ["Disruption", "JobFailed", "JobResult", "JobWait"],
         "argosy._sdk.operators.operator": ["Operator"],
         "argosy._sdk.operators.options": ["OperatorOptions"],
         "argosy._sdk.operators.reconciler": ["PermanentError", "Permission", "Reconciler", "SyncReconciler"],
@@ -157,6 +179,7 @@ _lazy_names.install_lazy_attributes(
         "argosy._sdk.pods": ["ExecFailed", "ExecResult", "Pods"],
         "argosy._sdk.port_forward": ["PortForward"],
         "argosy._sdk.process": ["Process"],
+        "argosy._sdk.quantities": ["parse_quantity"],
         "argosy._sdk.raw_response": ["RawResponse"],
         "argosy._sdk.resource": ["PatchType", "Resource"],
         "argosy._sdk.results": ["Event", "EventType", "ObjectList"],

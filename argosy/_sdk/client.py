@@ -19,6 +19,7 @@ from argosy._kube.objects.types import JsonObject
 from argosy._sdk import retries
 from argosy._sdk.builtin_resources import BuiltinResources
 from argosy._sdk.caller import CALL_TIMEOUT_S, SERVICE, STATUS_KEY, Response
+from argosy._sdk.handles.cron_jobs import CronJobs
 from argosy._sdk.handles.jobs import Jobs
 from argosy._sdk.handles.nodes import Nodes
 from argosy._sdk.resource import Resource
@@ -261,15 +262,20 @@ class Client(BuiltinResources[Resource]):
         """The handle for Jobs, which can also run one to its end."""
         return Jobs(self, self._get_launcher)
 
+    @property
+    def cronjobs(self) -> CronJobs:  # type: ignore[override]
+        """The handle for CronJobs, which can also run one now."""
+        return CronJobs(self, "batch", "v1", "cronjobs")
+
     def _get_launcher(self) -> Launcher:
         from argosy._sdk.jobs.launcher import Launcher
 
-        self._launcher = self._launcher or Launcher(self.jobs, self.pods)
+        self._launcher = self._launcher or Launcher(self.jobs, self.pods, self.resource_of)
         return self._launcher
 
     @property
     def nodes(self) -> Nodes:  # type: ignore[override]
-        """The handle for nodes, which can also cordon one."""
+        """The handle for nodes, which can also cordon and drain one."""
         return Nodes(self, "", "v1", "nodes")
 
     @property

@@ -183,7 +183,7 @@ def _unknown_resource_error(name: str) -> errors.ApiError:
 
 
 def _handle(client: Handles, group: str, version: str, plural: str) -> Resource:
-    if (group, plural) in (("", "pods"), ("", "nodes"), ("batch", "jobs")):
+    if (group, plural) in (("", "pods"), ("", "nodes"), ("batch", "jobs"), ("batch", "cronjobs")):
         special: Resource = getattr(client, plural)
         return special
     return client.resource(group, version, plural)

@@ -12,6 +12,7 @@ from argosy._base.callbacks import require_plain
 from argosy._sdk.blocking.loop_thread import LoopThread
 from argosy._sdk.blocking.sync_handles import (
     Blocking,
+    SyncCronJobs,
     SyncJobs,
     SyncNodes,
     SyncPods,
@@ -98,8 +99,13 @@ class SyncClient(Blocking, BuiltinResources[SyncResource]):
         return SyncJobs(self._loop, self._wrapped.jobs)
 
     @property
+    def cronjobs(self) -> SyncCronJobs:  # type: ignore[override]
+        """The handle for CronJobs, which can also run one now."""
+        return SyncCronJobs(self._loop, self._wrapped.cronjobs)
+
+    @property
     def nodes(self) -> SyncNodes:  # type: ignore[override]
-        """The handle for nodes, which can also cordon one."""
+        """The handle for nodes, which can also cordon and drain one."""
         return SyncNodes(self._loop, self._wrapped.nodes)
 
     @property

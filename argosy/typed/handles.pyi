@@ -3,16 +3,21 @@
 # mypy: disable-error-code="assignment, misc, override"
 # ruff: noqa: A002
 
-from collections.abc import AsyncIterator, Callable, Sequence
-from typing import Self, overload
+import os
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from datetime import datetime
+from typing import Any, Self, overload
 
 from argosy import typed
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.blocking.loop_thread import SyncStream
-from argosy._sdk.blocking.sync_handles import SyncJobs, SyncNodes, SyncPods, SyncResource
+from argosy._sdk.blocking.sync_handles import SyncCronJobs, SyncJobs, SyncNodes, SyncPods, SyncResource
+from argosy._sdk.handles.cron_jobs import CronJobs
 from argosy._sdk.handles.jobs import Jobs
 from argosy._sdk.handles.nodes import Nodes
+from argosy._sdk.jobs.results import JobResult, JobWait
 from argosy._sdk.listing.selection import Selection
+from argosy._sdk.pod_logs.lines import LogLine
 from argosy._sdk.pods import Pods
 from argosy._sdk.resource import PatchType, Resource
 from argosy._sdk.results import Event, ObjectList
@@ -22,6 +27,10 @@ class TypedEvent[T](Event):
 
 class TypedObjectList[T](ObjectList):
     items: list[T]
+
+class TypedJobResult(JobResult):
+    job: typed.Job
+    pods: list[typed.Pod]
 
 class TypedResource[T](Resource):
     def metadata_only(self, *, annotations: bool = ...) -> Self: ...
@@ -69,11 +78,12 @@ class TypedResource[T](Resource):
         *,
         namespace: str = ...,
         condition: str | Sequence[str] = ...,
-        until: Callable[[T], bool] | None = ...,
+        until: Callable[[T], bool | Awaitable[bool]] | None = ...,
         deleted: bool = ...,
         timeout_s: float = ...,
     ) -> T: ...
     async def wait_for_rollout(self, name: str, *, namespace: str = ..., timeout_s: float = ...) -> T: ...
+    async def list_pods(self, name: str, *, namespace: str = ...) -> Sequence[typed.Pod]: ...
     async def create(
         self,
         obj: T,
@@ -112,8 +122,47 @@ class TypedResource[T](Resource):
         self, obj: T, *, field_manager: str = ..., force: bool = ..., dry_run: bool = ..., field_validation: str = ...
     ) -> T: ...
 
-class TypedJobs(TypedResource[typed.Job], Jobs): ...
-class TypedNodes(TypedResource[typed.Node], Nodes): ...
+class TypedCronJobs(TypedResource[typed.CronJob], CronJobs):
+    async def trigger(self, name: str, *, namespace: str = ..., job_name: str = ...) -> typed.Job: ...
+
+class TypedJobs(TypedResource[typed.Job], Jobs):
+    async def run(
+        self,
+        job: typed.Job,
+        *,
+        namespace: str = ...,
+        on_line: Callable[[LogLine], object] | None = ...,
+        on_wait: Callable[[JobWait], object] | None = ...,
+        main_container: str = ...,
+        inputs: Mapping[str, str | os.PathLike[str]] | None = ...,
+        outputs: Sequence[str] = ...,
+        output_dir: str | os.PathLike[str] | None = ...,
+        helper_image: str = ...,
+        objects: Sequence[Mapping[str, Any]] = ...,
+        keep: bool = ...,
+        pending_timeout_s: float | None = ...,
+        start_error_timeout_s: float | None = ...,
+    ) -> TypedJobResult: ...
+    async def attach(
+        self,
+        name: str,
+        *,
+        namespace: str = ...,
+        on_line: Callable[[LogLine], object] | None = ...,
+        on_wait: Callable[[JobWait], object] | None = ...,
+        main_container: str = ...,
+        inputs: Mapping[str, str | os.PathLike[str]] | None = ...,
+        output_dir: str | os.PathLike[str] | None = ...,
+        since_time: datetime | str | None = ...,
+        keep: bool | None = ...,
+        pending_timeout_s: float | None = ...,
+        start_error_timeout_s: float | None = ...,
+    ) -> TypedJobResult: ...
+
+class TypedNodes(TypedResource[typed.Node], Nodes):
+    async def cordon(self, name: str) -> typed.Node: ...
+    async def uncordon(self, name: str) -> typed.Node: ...
+
 class TypedPods(TypedResource[typed.Pod], Pods): ...
 
 class TypedResources:
@@ -126,7 +175,7 @@ class TypedResources:
     componentstatuses: TypedResource[typed.ComponentStatus]
     configmaps: TypedResource[typed.ConfigMap]
     controllerrevisions: TypedResource[typed.ControllerRevision]
-    cronjobs: TypedResource[typed.CronJob]
+    cronjobs: TypedCronJobs
     csidrivers: TypedResource[typed.CSIDriver]
     csinodes: TypedResource[typed.CSINode]
     csistoragecapacities: TypedResource[typed.CSIStorageCapacity]
@@ -234,11 +283,12 @@ class TypedSyncResource[T](SyncResource):
         *,
         namespace: str = ...,
         condition: str | Sequence[str] = ...,
-        until: Callable[[T], bool] | None = ...,
+        until: Callable[[T], bool | Awaitable[bool]] | None = ...,
         deleted: bool = ...,
         timeout_s: float = ...,
     ) -> T: ...
     def wait_for_rollout(self, name: str, *, namespace: str = ..., timeout_s: float = ...) -> T: ...
+    def list_pods(self, name: str, *, namespace: str = ...) -> Sequence[typed.Pod]: ...
     def create(
         self,
         obj: T,
@@ -277,8 +327,47 @@ class TypedSyncResource[T](SyncResource):
         self, obj: T, *, field_manager: str = ..., force: bool = ..., dry_run: bool = ..., field_validation: str = ...
     ) -> T: ...
 
-class TypedSyncJobs(TypedSyncResource[typed.Job], SyncJobs): ...
-class TypedSyncNodes(TypedSyncResource[typed.Node], SyncNodes): ...
+class TypedSyncCronJobs(TypedSyncResource[typed.CronJob], SyncCronJobs):
+    def trigger(self, name: str, *, namespace: str = ..., job_name: str = ...) -> typed.Job: ...
+
+class TypedSyncJobs(TypedSyncResource[typed.Job], SyncJobs):
+    def run(
+        self,
+        job: typed.Job,
+        *,
+        namespace: str = ...,
+        on_line: Callable[[LogLine], object] | None = ...,
+        on_wait: Callable[[JobWait], object] | None = ...,
+        main_container: str = ...,
+        inputs: Mapping[str, str | os.PathLike[str]] | None = ...,
+        outputs: Sequence[str] = ...,
+        output_dir: str | os.PathLike[str] | None = ...,
+        helper_image: str = ...,
+        objects: Sequence[Mapping[str, Any]] = ...,
+        keep: bool = ...,
+        pending_timeout_s: float | None = ...,
+        start_error_timeout_s: float | None = ...,
+    ) -> TypedJobResult: ...
+    def attach(
+        self,
+        name: str,
+        *,
+        namespace: str = ...,
+        on_line: Callable[[LogLine], object] | None = ...,
+        on_wait: Callable[[JobWait], object] | None = ...,
+        main_container: str = ...,
+        inputs: Mapping[str, str | os.PathLike[str]] | None = ...,
+        output_dir: str | os.PathLike[str] | None = ...,
+        since_time: datetime | str | None = ...,
+        keep: bool | None = ...,
+        pending_timeout_s: float | None = ...,
+        start_error_timeout_s: float | None = ...,
+    ) -> TypedJobResult: ...
+
+class TypedSyncNodes(TypedSyncResource[typed.Node], SyncNodes):
+    def cordon(self, name: str) -> typed.Node: ...
+    def uncordon(self, name: str) -> typed.Node: ...
+
 class TypedSyncPods(TypedSyncResource[typed.Pod], SyncPods): ...
 
 class TypedSyncResources:
@@ -291,7 +380,7 @@ class TypedSyncResources:
     componentstatuses: TypedSyncResource[typed.ComponentStatus]
     configmaps: TypedSyncResource[typed.ConfigMap]
     controllerrevisions: TypedSyncResource[typed.ControllerRevision]
-    cronjobs: TypedSyncResource[typed.CronJob]
+    cronjobs: TypedSyncCronJobs
     csidrivers: TypedSyncResource[typed.CSIDriver]
     csinodes: TypedSyncResource[typed.CSINode]
     csistoragecapacities: TypedSyncResource[typed.CSIStorageCapacity]

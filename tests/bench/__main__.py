@@ -25,6 +25,7 @@
     page       opening the web UI with 1,000 nodes and 10,000 pods, and dragging its slider
     client     the SDK, compared with kr8s, lightkube and the official client from CLIENT_PEERS
     launcher   the CPU time of a program that runs 100 Jobs, compared with the same peers; LAUNCHER_JOBS changes it
+    files      files of 1 kB and 1 GB to and from a pod, compared with `kubectl cp`; FILES_MB changes the large one
     explore    runs per minute of `argosy explore`, and the time of `--quick` for 50 fields
     reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, compared with kopf
     simulate   time and memory of `argosy simulate` for a day of 200 pods, and a day of 2,000
@@ -56,6 +57,7 @@ NAMES = (
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd", "stalls"),
     *("churn", "ingress", "proxy", "shaping", "chain", "page", "client", "explore", "reconcile", "simulate"),
     "launcher",
+    "files",
     "templates",
     "verdict",
     "isolation",

@@ -50,7 +50,10 @@ can change: see [Compatibility](compatibility.md). `make docs` generates the pag
 SYNC_TYPES = {
     "AsyncGenerator": "SyncStream",
     "AsyncIterator": "SyncStream",
-    **{name: f"Sync{name}" for name in ("Client", "Jobs", "Nodes", "Pods", "PortForward", "Process", "Resource")},
+    **{
+        name: f"Sync{name}"
+        for name in ("Client", "CronJobs", "Jobs", "Nodes", "Pods", "PortForward", "Process", "Resource")
+    },
 }
 """What a method of the sync client returns where its asyncio twin returns the key."""
 INTERNAL_DECORATORS = ("record_as_step(", "background.")
@@ -75,9 +78,9 @@ SUBJECTS = (
         "Resources and pods",
         "_sdk.resource _sdk.results _sdk.pods _sdk.process _sdk.port_forward _sdk.conflicts _sdk.handles.nodes",
     ),
-    Subject("jobs", "Jobs and their logs", "_sdk.handles.jobs _sdk.jobs _sdk.pod_logs"),
+    Subject("jobs", "Jobs and their logs", "_sdk.handles.jobs _sdk.handles.cron_jobs _sdk.jobs _sdk.pod_logs"),
     Subject("sync-client", "Sync client", "_sdk.sync_client _sdk.blocking"),
-    Subject("objects", "Object helpers", "_kube.objects"),
+    Subject("objects", "Object helpers", "_kube.objects _sdk.quantities"),
     Subject("custom-resources", "Custom resources", "_sdk.custom_resources"),
     Subject("operators", "Operators and webhooks", "_sdk.operators"),
     Subject("informers", "Informers", "_sdk.controllers.informer"),

@@ -44,7 +44,8 @@ AWAITED = {
         "CustomObjects.wait(until)",
         "SyncCustomObjects.wait(until)",
     ),
-    *("Jobs.run(on_line)", "Jobs.attach(on_line)", "run_controllers(started)"),
+    *("Jobs.run(on_line)", "Jobs.attach(on_line)", "Jobs.run(on_wait)", "Jobs.attach(on_wait)"),
+    "run_controllers(started)",
     *("Operator.on_startup(hook)", "Operator.on_shutdown(hook)"),
 }
 """The tests below show that these are awaited."""
@@ -87,7 +88,7 @@ REJECTED: dict[str, Callable[[Any], object]] = {
     **{
         f"SyncJobs.{method}({name})": lambda f, method=method, name=name: call_sync_jobs(method, **{name: f})
         for method in ("run", "attach")
-        for name in ("on_line",)
+        for name in ("on_line", "on_wait")
     },
     "BaseCluster.eventually(check)": lambda f: SimulatedCluster.eventually.__wrapped__(None, f),
     "cluster_template(set_up)": cluster_template,

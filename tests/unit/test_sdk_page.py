@@ -13,6 +13,7 @@ PAGE = "".join(guide.read_text(encoding="utf-8") for guide in GUIDES)
     [
         ("website_operator.py", 40),
         ("watching.py", 15),
+        ("batch.py", 20),
         ("test_chaos.py", 15),
     ],
 )

@@ -12,7 +12,8 @@ from argosy._sdk import server_warnings
 from argosy._sdk.blocking.blocking_sender import run_without_loop, with_blocking_sender
 from argosy._sdk.blocking.loop_thread import LoopThread, SyncStream
 from argosy._sdk.caller import Response
-from argosy._sdk.handles.jobs import Jobs
+from argosy._sdk.handles.cron_jobs import CronJobs
+from argosy._sdk.handles.jobs import Jobs, list_calls
 from argosy._sdk.handles.nodes import Nodes
 from argosy._sdk.pods import Pods
 from argosy._sdk.process import Process
@@ -92,9 +93,9 @@ def watching[**P, T](
 def reporting[**P, T](
     method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]], progress: Callable[..., AsyncIterator[Any]]
 ) -> Callable[Concatenate[Blocking, P], T]:
-    """Return the blocking version of a `Jobs` method, which calls `on_line` in the caller's thread.
+    """Return the blocking version of a `Jobs` method, which calls its callbacks in the caller's thread.
 
-    `progress` takes the method's other arguments, and yields lists of lines and then the result.
+    `progress` takes the method's arguments other than `on_line`, and yields what the run emits.
     """
     signature = read_signature(method)
 
@@ -103,17 +104,14 @@ def reporting[**P, T](
         bound = signature.bind(self._wrapped, *args, **kwargs)
         bound.apply_defaults()
         on_line = require_plain(bound.arguments.pop("on_line"), "on_line")
+        on_wait = require_plain(bound.arguments["on_wait"], "on_wait")
         # Closing the stream waits until the Job is deleted, also after Ctrl-C.
         with contextlib.closing(SyncStream[Any](self._loop, progress(**bound.arguments), _alone)) as items:
             for item in items:
-                if callable(item):
-                    item()
-                    continue
-                if not isinstance(item, list):
+                if (calls := list_calls(item, on_line, on_wait)) is None:
                     return cast(T, item)
-                if on_line is not None:
-                    for line in item:
-                        on_line(line)
+                for function, argument in calls:
+                    function(argument)
         raise errors.unavailable("the client is closed")
 
     return call
@@ -125,7 +123,7 @@ def _alone[T](item: T) -> tuple[T]:
 
 def sync_handle(loop: LoopThread, resource: Resource) -> SyncResource:
     """Wrap an asyncio resource handle in a blocking one that uses `loop`. A pods handle becomes a `SyncPods`."""
-    twins: dict[type, type[SyncResource]] = {Pods: SyncPods, Jobs: SyncJobs, Nodes: SyncNodes}
+    twins: dict[type, type[SyncResource]] = {Pods: SyncPods, Jobs: SyncJobs, CronJobs: SyncCronJobs, Nodes: SyncNodes}
     return twins.get(type(resource), SyncResource)(loop, resource)
 
 
@@ -234,8 +232,15 @@ class SyncJobs(SyncResource):
     attach = reporting(Jobs.attach, Jobs._attach)
 
 
+class SyncCronJobs(SyncResource):
+    """The type of `SyncClient.cronjobs`, with the methods of `CronJobs`."""
+
+    trigger = blocking(CronJobs.trigger)
+
+
 class SyncNodes(SyncResource):
     """The type of `SyncClient.nodes`, with the methods of `Nodes`."""
 
     cordon = direct(Nodes.cordon)
     uncordon = direct(Nodes.uncordon)
+    drain = blocking(Nodes.drain)

@@ -4,22 +4,27 @@ result = await client.jobs.run(manifest, on_line=print)
 """
 
 import contextlib
-from collections.abc import AsyncGenerator, Awaitable, Callable
+import operator
+import os
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
+from argosy._base import callbacks
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.caller import RequestSender
 from argosy._sdk.resource import Resource
 
 if TYPE_CHECKING:
-    from argosy._sdk.jobs.launcher import Launcher, Progress
-    from argosy._sdk.jobs.results import JobResult
+    from argosy._sdk.jobs.launcher import Launcher
+    from argosy._sdk.jobs.options import Progress, RunOptions
+    from argosy._sdk.jobs.results import JobResult, JobWait
     from argosy._sdk.pod_logs.lines import LogLine
 
 PENDING_TIMEOUT_S: Final = 600.0
 START_ERROR_TIMEOUT_S: Final = 60.0
+HELPER_IMAGE: Final = "busybox:1.35"
 
 
 class Jobs(Resource):
@@ -35,22 +40,51 @@ class Jobs(Resource):
         *,
         namespace: str = "",
         on_line: Callable[[LogLine], object] | None = None,
+        on_wait: Callable[[JobWait], object] | None = None,
+        main_container: str = "",
+        inputs: Mapping[str, str | os.PathLike[str]] | None = None,
+        outputs: Sequence[str] = (),
+        output_dir: str | os.PathLike[str] | None = None,
+        helper_image: str = HELPER_IMAGE,
+        objects: Sequence[Mapping[str, Any]] = (),
         keep: bool = False,
         pending_timeout_s: float | None = PENDING_TIMEOUT_S,
         start_error_timeout_s: float | None = START_ERROR_TIMEOUT_S,
     ) -> JobResult:
         """Create a Job, wait until it has completed and its logs are read, and delete it with its pods.
 
-        `on_line` is called with each line of every container and attempt, and its result is awaited if it can be. The
-        Job is also deleted if it fails, the call is cancelled or the client is closed, but never with `keep`. A
-        manifest without a name gets a generated one. The Job and its pods get the label `argosy.dev/run`.
+        `on_line` is called with each line of every container and attempt, and `on_wait` whenever the Job or a pod
+        waits for a new reason. Their results are awaited if they can be. The Job is also deleted if it fails, the
+        call is cancelled or the client is closed, but never with `keep`. `objects`, such as a ConfigMap, are created
+        and deleted with it. A manifest without a name gets a generated one, and `restartPolicy` defaults to `Never`.
+        The Job and its pods get the label `argosy.dev/run`.
 
-        Raises `JobFailed` if the Job fails, is deleted by someone else, or has a pod that cannot start. A pod may
-        take `pending_timeout_s` to start, but only `start_error_timeout_s` if it reports an error, such as a missing
-        image or Secret. None removes a limit. Raises ApiError if the Job is rejected, with 409 if its name is taken,
-        or if the API server is away for eight times the client's `patience_s`.
+        With `main_container`, a pod ends when that container does. The others become native sidecars.
+
+        `inputs` maps absolute paths in the pod to local files or directories. `outputs` are absolute paths that are
+        copied into `output_dir` at the end, also after a failure. One with an extension is a file, and any other is a
+        directory that starts empty. Containers of `helper_image`, which needs `sh` and `tar`, carry the files.
+
+        Raises `JobFailed` if the Job fails, is deleted by someone else, or waits for too long. It may wait for
+        `pending_timeout_s`, also for a quota or while it is suspended, but only for `start_error_timeout_s` with an
+        error, such as a missing image or Secret. None removes a limit. Raises ApiError if the Job is rejected, with
+        409 if its name is taken, or if the API server is away for eight times the client's `patience_s`.
         """
-        return await _consume(self._run(job, namespace, keep, pending_timeout_s, start_error_timeout_s), on_line)
+        progress = self._run(
+            job,
+            namespace=namespace,
+            on_wait=on_wait,
+            main_container=main_container,
+            inputs=inputs,
+            outputs=outputs,
+            output_dir=output_dir,
+            helper_image=helper_image,
+            objects=objects,
+            keep=keep,
+            pending_timeout_s=pending_timeout_s,
+            start_error_timeout_s=start_error_timeout_s,
+        )
+        return await _consume(progress, on_line, on_wait)
 
     async def attach(
         self,
@@ -58,6 +92,10 @@ class Jobs(Resource):
         *,
         namespace: str = "",
         on_line: Callable[[LogLine], object] | None = None,
+        on_wait: Callable[[JobWait], object] | None = None,
+        main_container: str = "",
+        inputs: Mapping[str, str | os.PathLike[str]] | None = None,
+        output_dir: str | os.PathLike[str] | None = None,
         since_time: datetime | str | None = None,
         keep: bool | None = None,
         pending_timeout_s: float | None = PENDING_TIMEOUT_S,
@@ -66,54 +104,78 @@ class Jobs(Resource):
         """Do for an existing Job, which may have finished, what `run` does after creating one.
 
         The logs are read from their beginning, or from `since_time`. By default the Job is deleted only if `run`
-        created it without `keep`, and not if this call is cancelled. Raises ApiError 404 if it does not exist.
+        created it without `keep`, and not if this call is cancelled. If it has files, pass the same `inputs` and an
+        `output_dir` again. Raises ApiError 404 if it does not exist.
         """
-        progress = self._attach(name, namespace, since_time, keep, pending_timeout_s, start_error_timeout_s)
-        return await _consume(progress, on_line)
+        progress = self._attach(
+            name,
+            namespace=namespace,
+            on_wait=on_wait,
+            main_container=main_container,
+            inputs=inputs,
+            output_dir=output_dir,
+            since_time=since_time,
+            keep=keep,
+            pending_timeout_s=pending_timeout_s,
+            start_error_timeout_s=start_error_timeout_s,
+        )
+        return await _consume(progress, on_line, on_wait)
 
-    def _run(
-        self,
-        job: JsonObject,
-        namespace: str,
-        keep: bool,
-        pending_timeout_s: float | None,
-        start_error_timeout_s: float | None,
-    ) -> AsyncGenerator[Progress]:
-        from argosy._sdk.jobs.starting import StartLimits
+    def _run(self, job: JsonObject, *, namespace: str, **arguments: Any) -> AsyncGenerator[Progress]:
         from argosy._sdk.pod_logs.relay import relay
 
-        own = meta.namespace(job) if isinstance(job, dict) else ""
-        namespace = namespace or own or self.client.namespace or "default"
-        limits = StartLimits(pending_timeout_s, start_error_timeout_s)
-        return relay(lambda emit: self._get_launcher().run(job, namespace, limits, emit, keep=keep))
+        options = self._build_options(
+            namespace or (meta.namespace(job) if isinstance(job, dict) else ""), **arguments
+        )
+        return relay(lambda emit: self._get_launcher().run(job, options, emit))
 
-    def _attach(
-        self,
-        name: str,
-        namespace: str,
-        since_time: datetime | str | None,
-        keep: bool | None,
-        pending_timeout_s: float | None,
-        start_error_timeout_s: float | None,
-    ) -> AsyncGenerator[Progress]:
-        from argosy._sdk.jobs.starting import StartLimits
+    def _attach(self, name: str, **arguments: Any) -> AsyncGenerator[Progress]:
         from argosy._sdk.pod_logs.relay import relay
+
+        options = self._build_options(**arguments)
+        return relay(lambda emit: self._get_launcher().attach(name, options, emit))
+
+    def _build_options(self, namespace: str, **given: Any) -> RunOptions:
+        from argosy._sdk.jobs.file_layout import parse_files
+        from argosy._sdk.jobs.limits import Limits
+        from argosy._sdk.jobs.options import RunOptions
         from argosy._sdk.pod_logs.single import build_start
 
-        namespace = namespace or self.client.namespace or "default"
-        start, limits = build_start(0, since_time, None), StartLimits(pending_timeout_s, start_error_timeout_s)
-        return relay(lambda emit: self._get_launcher().attach(name, namespace, start, limits, emit, keep=keep))
+        return RunOptions(
+            namespace or self.client.namespace or "default",
+            Limits(given["pending_timeout_s"], given["start_error_timeout_s"]),
+            parse_files(
+                given["inputs"], given.get("outputs", ()), given["output_dir"], given.get("helper_image", "")
+            ),
+            given["main_container"],
+            given["keep"],
+            reports_waits=given["on_wait"] is not None,
+            objects=given.get("objects", ()),
+            start=build_start(0, given.get("since_time"), None),
+        )
 
 
-async def _consume(progress: AsyncGenerator[Progress], on_line: Callable[[LogLine], object] | None) -> JobResult:
+type _Callback = Callable[[Any], object] | None
+
+
+def list_calls(
+    item: Progress, on_line: _Callback, on_wait: _Callback
+) -> list[tuple[Callable[..., object], Any]] | None:
+    """Return the functions to call for an item of a run, each with its argument, or None if it is the result."""
+    from argosy._sdk.jobs.results import JobWait
+
+    if isinstance(item, list):
+        return [(on_line, line) for line in item] if on_line else []
+    if isinstance(item, JobWait):
+        return [(on_wait, item)] if on_wait else []
+    return [(operator.call, item)] if callable(item) else None
+
+
+async def _consume(progress: AsyncGenerator[Progress], on_line: _Callback, on_wait: _Callback) -> JobResult:
     async with contextlib.aclosing(progress):
         async for item in progress:
-            if callable(item):
-                item()
-            elif not isinstance(item, list):
-                return item
-            elif on_line is not None:
-                for line in item:
-                    if (outcome := on_line(line)) is not None and isinstance(outcome, Awaitable):
-                        await outcome
+            if (calls := list_calls(item, on_line, on_wait)) is None:
+                return cast("JobResult", item)
+            for function, argument in calls:
+                await callbacks.call(function, argument)
     raise AssertionError("a run ends with a result or an exception")

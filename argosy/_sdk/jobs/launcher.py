@@ -3,32 +3,29 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from argosy._base import logs
 from argosy._base.tasks import background
 from argosy._kube.objects import errors, field_selectors, meta
 from argosy._kube.objects.types import JsonObject
-from argosy._sdk.jobs import ownership
+from argosy._sdk.jobs import file_layout, manifest, ownership
+from argosy._sdk.jobs.dependents import Dependents, FindResource
+from argosy._sdk.jobs.options import Progress, RunOptions
 from argosy._sdk.jobs.ownership import RUN_LABEL, Creation
 from argosy._sdk.jobs.results import JobFailed, JobResult
 from argosy._sdk.jobs.shared_watch import Listener, SharedWatch
-from argosy._sdk.jobs.starting import StartLimits
 from argosy._sdk.jobs.tracker import JobTracker
 from argosy._sdk.listing.selection import pod_selectors
-from argosy._sdk.pod_logs.lines import LogLine
-from argosy._sdk.pod_logs.reader import Start
 from argosy._sdk.pod_logs.relay import Emit
+from argosy._sdk.pods import Pods
 from argosy._sdk.resource import Resource
 from argosy._sdk.results import Event
 
 MAX_NAME_ATTEMPTS: Final = 5
 
 log = logs.get("argosy.jobs")
-
-type Progress = list[LogLine] | Callable[[], object] | JobResult
-"""What a run emits: batches of lines, a function to call once those are handled, and finally its result."""
 
 
 @dataclass
@@ -51,65 +48,68 @@ class _CreationListener:
 class Launcher:
     """The running Jobs of one client."""
 
-    def __init__(self, jobs: Resource, pods: Resource) -> None:
+    def __init__(self, jobs: Resource, pods: Pods, find_resource: FindResource) -> None:
         self._jobs, self._pods = jobs.lean(), pods.lean()
+        self._pod_commands, self._find_resource = pods, find_resource
         self._watches: dict[tuple[str, ...], SharedWatch] = {}
         self._runs: set[asyncio.Task[Any]] = set()
         self._leftovers: set[asyncio.Future[Any]] = set()
         """The deletions and stopped watches that may outlive their run."""
 
-    async def run(
-        self, job: JsonObject, namespace: str, limits: StartLimits, emit: Emit[Progress], *, keep: bool
-    ) -> None:
+    async def run(self, job: JsonObject, options: RunOptions, emit: Emit[Progress]) -> None:
         """Create a Job and follow it to its end."""
+        keep, main = bool(options.keep), options.main_container
         with self._registered():
             for attempts_left in reversed(range(MAX_NAME_ATTEMPTS)):
-                creation = Creation(self._jobs, ownership.prepare(job, namespace, keep=keep))
+                prepared = manifest.prepare(
+                    job, options.namespace, keep=keep, main_container=main, files=options.files
+                )
+                creation = Creation(self._jobs, prepared)
                 try:
-                    await self._create_and_follow(creation, limits, emit, keep=keep)
+                    await self._create_and_follow(creation, options, emit)
                     return
                 except errors.ApiError as error:
-                    if error.reason != "AlreadyExists" or meta.metadata(job).get("name") or not attempts_left:
+                    is_name_taken = error.reason == "AlreadyExists" and creation.job is None
+                    if not is_name_taken or meta.metadata(job).get("name") or not attempts_left:
                         raise
 
-    async def _create_and_follow(
-        self, creation: Creation, limits: StartLimits, emit: Emit[Progress], *, keep: bool
-    ) -> None:
+    async def _create_and_follow(self, creation: Creation, options: RunOptions, emit: Emit[Progress]) -> None:
         listener, tracker = _CreationListener(creation), None
+        dependents = Dependents(options.objects, self._find_resource)
         async with contextlib.AsyncExitStack() as stack:
             # Both watches run before the Job exists, so that they miss nothing and a missing permission shows early.
             await stack.enter_async_context(self._listening(creation.manifest, listener))
             if listener.failure is not None:
                 raise listener.failure
             try:
-                tracker = JobTracker(self._jobs, await creation.create(), emit, Start(), limits)
+                job = await creation.create(options.limits.pending_timeout_s, emit)
+                tracker = JobTracker(self._jobs, self._pod_commands, job, emit, options)
                 if listener.last is not None:
                     tracker.on_event(listener.last)
                 await stack.enter_async_context(self._listening(creation.manifest, tracker))
+                await dependents.create(job)
                 result = await _follow(tracker, emit)
             finally:
                 if tracker is not None:
-                    await tracker.stop()
-                if not keep:
-                    await self._finish(self._delete(meta.key(creation.manifest), creation, tracker))
+                    await tracker.close()
+                if not options.keep:
+                    await self._finish(self._delete(meta.key(creation.manifest), creation, tracker, dependents))
         await emit(result)
 
-    async def attach(
-        self, name: str, namespace: str, start: Start, limits: StartLimits, emit: Emit[Progress], *, keep: bool | None
-    ) -> None:
+    async def attach(self, name: str, options: RunOptions, emit: Emit[Progress]) -> None:
         """Follow an existing Job to its end."""
         with self._registered():
-            job = await self._jobs.get(name, namespace=namespace)
-            tracker = JobTracker(self._jobs, job, emit, start, limits)
+            job, keep = await self._jobs.get(name, namespace=options.namespace), options.keep
+            tracker = JobTracker(self._jobs, self._pod_commands, job, emit, _complete_options(job, options))
             async with contextlib.AsyncExitStack() as stack:
                 try:
                     await stack.enter_async_context(self._listening(job, tracker))
                     result = await _follow(tracker, emit)
                 finally:
-                    await tracker.stop()
+                    await tracker.close()
                     # Until the Job has an outcome, the program that started it may still be following it too.
                     if (ownership.is_disposable(job) and tracker.has_outcome) if keep is None else not keep:
-                        await self._finish(self._delete(meta.key(job), None, tracker))
+                        await self._finish(self._delete(meta.key(job), None, tracker, None))
             await emit(result)
 
     async def close(self) -> None:
@@ -139,10 +139,14 @@ class Launcher:
         task.add_done_callback(self._leftovers.discard)
         return task
 
-    async def _delete(self, key: str, creation: Creation | None, tracker: JobTracker | None) -> None:
+    async def _delete(
+        self, key: str, creation: Creation | None, tracker: JobTracker | None, dependents: Dependents | None
+    ) -> None:
         try:
             if tracker is not None:
                 await ownership.delete(self._jobs, tracker.job)
+                if dependents is not None:
+                    await dependents.delete()
                 await tracker.wait_for_pod_deletion()
             elif creation is not None and (job := await creation.find()) is not None:
                 await ownership.delete(self._jobs, job)
@@ -182,6 +186,19 @@ class Launcher:
             if not watch.listeners and self._watches.get(key) is watch:
                 forget()
                 self._keep_until_done(watch.task).cancel()
+
+
+def _complete_options(job: JsonObject, options: RunOptions) -> RunOptions:
+    """Add the outputs with which an existing Job was created. Raises ApiError 400 if the arguments do not fit it."""
+    if options.main_container:
+        manifest.check_main_container(meta.spec(meta.spec(job)["template"]), options.main_container)
+    inputs, outputs = file_layout.read_recorded(job)
+    if set(inputs) != set(map(str, options.files.inputs)):
+        expected = ", ".join(inputs) or "none"
+        raise errors.bad_request(f"pass the inputs with which Job {meta.name(job)} was created: {expected}")
+    if outputs and options.files.output_dir is None:
+        raise errors.bad_request(f"pass output_dir, because Job {meta.name(job)} has outputs: {', '.join(outputs)}")
+    return replace(options, files=replace(options.files, outputs=outputs))
 
 
 async def _follow(tracker: JobTracker, emit: Emit[Progress]) -> JobResult:

@@ -5,41 +5,23 @@ label on the pods lets one watch serve all runs in a namespace.
 """
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from argosy._base.host import real_host
 from argosy._base.tasks import background
-from argosy._kube.objects import errors, generate, meta
+from argosy._kube.objects import errors, meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk import retries
+from argosy._sdk.jobs import failures, limits
+from argosy._sdk.jobs.results import JobResult
 from argosy._sdk.resource import Resource
 
 RUN_LABEL: Final = "argosy.dev/run"
 KEEP_ANNOTATION: Final = "argosy.dev/keep"
 """Records the argument `keep`, which `Jobs.attach` then follows."""
-_TOKEN_BYTES: Final = 8
 _MAX_DELAY_S: Final = 2.0
-
-
-def prepare(job: JsonObject, namespace: str, *, keep: bool) -> JsonObject:
-    """Return a copy of a manifest that has its final name and a new token. Raises ApiError 400 if it is no Job."""
-    if not isinstance(job, dict) or job.get("kind", "Job") != "Job" or not meta.spec(job).get("template"):
-        raise errors.bad_request("run needs the manifest of a Job, as a dictionary with spec.template")
-    rng = real_host().rng
-    label = {RUN_LABEL: rng.token(_TOKEN_BYTES).hex()}
-    template = meta.spec(job)["template"]
-    metadata = {
-        **meta.metadata(job),
-        "name": meta.metadata(job).get("name")
-        or generate.generate_name(meta.metadata(job).get("generateName") or "job-", rng),
-        "namespace": namespace,
-        # The API server copies the template's labels only to a Job that has none.
-        "labels": (meta.labels(job) or meta.labels(template)) | label,
-        "annotations": meta.annotations(job) | {KEEP_ANNOTATION: str(keep).lower()},
-    }
-    template = {**template, "metadata": {**meta.metadata(template), "labels": meta.labels(template) | label}}
-    return {**job, "metadata": metadata, "spec": {**meta.spec(job), "template": template}}
+_MAX_QUOTA_DELAY_S: Final = 5.0
 
 
 def is_disposable(job: JsonObject) -> bool:
@@ -60,7 +42,7 @@ async def through_outages[T](jobs: Resource, request: Callable[[], Awaitable[T]]
 
 
 class Creation:
-    """The attempts to create one Job from the result of `prepare`."""
+    """The attempts to create one Job from the result of `manifest.prepare`."""
 
     def __init__(self, jobs: Resource, manifest: JsonObject) -> None:
         self.manifest = manifest
@@ -74,9 +56,29 @@ class Creation:
         if self.job is None and meta.labels(job).get(RUN_LABEL) == meta.labels(self.manifest)[RUN_LABEL]:
             self.job = job
 
-    async def create(self) -> JsonObject:
-        """Create the Job and return it. Raises ApiError, with the code 409 if another Job has its name."""
-        return await through_outages(self._jobs, self._attempt)
+    async def create(self, timeout_s: float | None, report: limits.Report) -> JsonObject:
+        """Create the Job and return it. Raises JobFailed if a quota has no room for it within `timeout_s`.
+
+        Raises ApiError, with the code 409 if another Job has its name.
+        """
+        now_s, backoff = asyncio.get_running_loop().time, retries.Backoff(_MAX_QUOTA_DELAY_S, 0.5)
+        limit_s = math.inf if timeout_s is None else timeout_s
+        deadline_s, is_reported = now_s() + limit_s, False
+        while True:
+            try:
+                return await through_outages(self._jobs, self._attempt)
+            except errors.ApiError as error:
+                # Creates that arrive together can also fail to update the quota's status.
+                if error.reason != "Conflict" and not (error.code == 403 and limits.is_over_quota(error.message)):
+                    raise
+                cause = failures.Cause(reason="QuotaExceeded", message=error.message)
+            if now_s() >= deadline_s:
+                failure = limits.build_late_failure(limit_s, cause)
+                raise failures.build_error(failure, cause, JobResult(self.manifest, [], [], []))
+            if not is_reported:
+                is_reported = True
+                await report(limits.describe_wait(self.manifest, cause, deadline_s - now_s()))
+            await asyncio.sleep(min(backoff.next_delay_s(), deadline_s - now_s()))
 
     async def _attempt(self) -> JsonObject:
         # A short Job with `ttlSecondsAfterFinished` can be gone again, so the watch's knowledge comes first.
@@ -108,7 +110,7 @@ class Creation:
 
 
 async def delete(jobs: Resource, job: JsonObject) -> None:
-    """Delete a Job with its pods, unless it is gone or another one has its name. Raises ApiError."""
+    """Delete a Job with its pods, or an object of its own, unless it is gone or replaced. Raises ApiError."""
     name, namespace, uid = meta.name(job), meta.namespace(job), meta.uid(job)
     try:
         # A Job's default policy would orphan its pods.

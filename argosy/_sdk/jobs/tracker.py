@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 from collections import deque
 from collections.abc import Callable
 from typing import Final
@@ -9,15 +10,19 @@ from typing import Final
 from argosy._base.tasks import background
 from argosy._kube.objects import errors, meta
 from argosy._kube.objects.types import JsonObject
-from argosy._sdk.jobs import failures, ownership
-from argosy._sdk.jobs.failures import Failure
+from argosy._sdk import retries, rollouts
+from argosy._sdk.jobs import failures, ownership, roles, waiting
+from argosy._sdk.jobs.failures import Cause, Failure
+from argosy._sdk.jobs.limits import INTERVAL_S, WaitMonitor
+from argosy._sdk.jobs.options import Progress, RunOptions
 from argosy._sdk.jobs.results import JobResult
-from argosy._sdk.jobs.starting import StartLimits, StartMonitor
+from argosy._sdk.jobs.transfers import Transfers
+from argosy._sdk.jobs.waiting import Outcome, Standing
 from argosy._sdk.listing.selection import pod_selectors
 from argosy._sdk.pod_logs.group import PodGroup
 from argosy._sdk.pod_logs.lines import LogLine, gap_line
-from argosy._sdk.pod_logs.reader import Start
 from argosy._sdk.pod_logs.relay import Emit
+from argosy._sdk.pods import Pods
 from argosy._sdk.resource import Resource
 from argosy._sdk.results import Event, EventType
 from argosy._sdk.watch import is_finished
@@ -35,18 +40,22 @@ class JobTracker:
     """The state of one Job. It listens to the shared watches, and `follow` acts on what they report."""
 
     def __init__(
-        self, jobs: Resource, job: JsonObject, emit: Emit[list[LogLine]], start: Start, limits: StartLimits
+        self, jobs: Resource, pods: Pods, job: JsonObject, emit: Emit[Progress], options: RunOptions
     ) -> None:
         self.job = job
         self.has_outcome = False
         """Whether the Job has ended or cannot start, and the caller has handled its lines."""
-        self._jobs, self._emit, self._start = jobs, emit, start
-        self._group = PodGroup(jobs.client, self._record)
-        self._monitor = StartMonitor(jobs.client, limits)
+        self._jobs, self._emit, self._start = jobs, emit, options.start
+        self._main = options.main_container or meta.annotations(job).get(roles.MAIN_ANNOTATION, "")
+        self._group = PodGroup(jobs.client, self._record, ignored=roles.HELPERS)
+        self._transfers = Transfers(pods, options.files, self._main)
+        list_events = functools.partial(rollouts.list_events, jobs.client)
+        self._monitor = WaitMonitor(options.limits, list_events, emit if options.reports_waits else None)
         self._is_watched = False
         self._is_deleted = False
         self._is_stopped = False
-        self._start_failure: Failure | None = None
+        self._outcome: Outcome | None = None
+        """The end of a run whose Job has not finished."""
         self._watch_failure: BaseException | None = None
         self._changed = asyncio.Event()
         self._tail: deque[LogLine] = deque(maxlen=TAIL_LINES)
@@ -63,8 +72,9 @@ class JobTracker:
             state.update(obj, is_gone=is_gone)
         elif meta.is_controlled_by(obj, self.job) and not self._is_stopped:
             self._group.update(obj, self._start, is_gone=is_gone)
-        if meta.uid(obj) in self._group.pods:
-            self._start_failure = self._start_failure or self._monitor.find_certain(obj)
+            self._transfers.serve(self._group.pods[meta.uid(obj)])
+        if meta.uid(obj) in self._group.pods and (failure := self._monitor.observe(obj, self._main)):
+            self._outcome = self._outcome or Outcome(failure)
         self._changed.set()
 
     def on_failure(self, error: BaseException) -> None:
@@ -77,18 +87,30 @@ class JobTracker:
         try:
             failure = await background.run_with_helper(self._read_to_end(), self._group.raise_failure())
         finally:
-            await self.stop()
-        pods = sorted(self._list_pods(), key=lambda pod: meta.metadata(pod).get("creationTimestamp", ""))
-        if failure is None:
-            return JobResult(self.job, pods, list(self._tail), self._gaps)
-        cause = failure.cause or failures.find_cause(pods)
+            await self._stop()
+        pods = self._list_pods_by_age()
+        cause = Cause() if failure is None else failure.cause or failures.find_cause(self.job, pods, self._main)
+        files, file_failure = self._transfers.deliver(self.job, pods, cause.pod)
+        if failure is None and file_failure is not None:
+            failure, cause = file_failure, file_failure.cause or cause
         tail = self._tails.get((cause.pod, cause.container), ()) if cause.exit_code is not None else self._tail
-        raise failures.build_error(failure, cause, JobResult(self.job, pods, list(tail), self._gaps))
+        message = _find_termination_message(pods, cause, self._main)
+        result = JobResult(self.job, pods, list(tail), self._gaps, files, message)
+        if failure is not None:
+            raise failures.build_error(failure, cause, result)
+        return result
 
-    async def stop(self) -> None:
-        """Stop reading logs. Changes of the Job and its known pods are still recorded."""
+    async def close(self) -> None:
+        """Stop, and remove the files that were not delivered."""
+        try:
+            await self._stop()
+        finally:
+            self._transfers.discard()
+
+    async def _stop(self) -> None:
+        """Stop reading logs and copying files. Changes of the Job and its known pods are still recorded."""
         self._is_stopped = True
-        await self._group.stop()
+        await asyncio.gather(self._group.stop(), self._transfers.stop())
 
     async def wait_for_pod_deletion(self) -> None:
         """Wait briefly until the pods are gone, other than those that use their grace period."""
@@ -100,50 +122,64 @@ class JobTracker:
 
     async def _read_to_end(self) -> Failure | None:
         await self._wait_for_outcome()
+        await self._transfers.finish()
         if is_finished(self.job):
             await self._find_all_pods()
             await self._group.drain()
             return failures.find_job_failure(self.job)
-        if self._start_failure is not None:
-            await self._group.catch_up()
-            return self._start_failure
+        if self._outcome is not None:
+            failure = self._outcome.failure
+            if failure is not None and failure.reason == "CannotStart":
+                await self._group.catch_up()
+            else:
+                await self._group.finish_ended()
+                # Only sidecars are left in a pod whose main containers have ended.
+                await self._group.give_up(lambda pod: not roles.has_main_ended(pod, self._main))
+            return failure
         # Pods that the deletion has orphaned run on, so their logs do not end.
         if any(meta.is_controlled_by(each, self.job) for each in self._list_pods()):
             await self._group.drain()
         return Failure("Deleted", "was deleted before it finished")
 
+    def _is_over(self) -> bool:
+        return self._is_deleted or self._outcome is not None or is_finished(self.job)
+
     async def _wait_for_outcome(self) -> None:
         now_s = asyncio.get_running_loop().time
         began_s = now_s()
-        while not (self._is_deleted or self._start_failure or is_finished(self.job)):
+        while not self._is_over():
             if self._watch_failure is not None:
                 raise self._watch_failure
+            if self._transfers.failure is not None:
+                self._outcome = Outcome(self._transfers.failure)
+                return
             pods = [each.pod for each in self._group.pods.values() if not each.is_gone or is_finished(each.pod)]
-            overdue = await self._monitor.find_overdue(self.job, pods, now_s())
-            if overdue is not None and await self._is_up_to_date():
-                self._start_failure = overdue
+            standing = waiting.assess(self.job, pods, self._main, self._transfers.copying)
+            outcome = await self._monitor.check(self.job, standing, now_s())
+            if outcome is not None and await self._is_up_to_date(standing):
+                self._outcome = outcome
             elif not self._is_watched and now_s() - began_s > UNSEEN_S:
                 began_s = now_s()
-                await self._is_up_to_date()  # A watch that had to list again misses a Job that came and went.
-            await self._wait(
-                lambda: bool(self._is_deleted or self._start_failure or is_finished(self.job)),
-                self._monitor.interval_s,
-            )
+                await self._is_up_to_date(standing)  # A watch that had to list again misses a Job that came and went.
+            await self._wait(self._is_over, INTERVAL_S)
 
-    async def _is_up_to_date(self) -> bool:
+    async def _is_up_to_date(self, standing: Standing) -> bool:
         """Read the Job and its pods, and return whether the watches had missed nothing, as they do in an outage."""
-        before = [each.pod for each in self._group.pods.values()]
+        # The caller may have been busy with a report since the waits were found.
+        before = {meta.uid(pod): pod for pod in self._list_pods()}
+        before |= {meta.uid(each.subject): each.subject for each in standing.waits if each.subject is not self.job}
         try:
             job = await self._jobs.get(meta.name(self.job), namespace=meta.namespace(self.job))
             await self._read_pods()
         except errors.ApiError as error:
             self._is_deleted |= error.code == 404
-            return False
+            # A refusal would be repeated for ever, and the watches work if the server responds.
+            return not self._is_deleted and not retries.is_outage(error)
         if meta.uid(job) == meta.uid(self.job):
             self.job = job
         else:
             self._is_deleted = True
-        return not self._is_deleted and before == self._list_pods()
+        return not self._is_deleted and all(before.get(meta.uid(pod)) == pod for pod in self._list_pods())
 
     async def _find_all_pods(self) -> None:
         """Make sure that the group has every pod of a finished Job, and report those that were never seen."""
@@ -158,9 +194,8 @@ class JobTracker:
             return
         await ownership.through_outages(self._jobs, self._read_pods)
         if (missing := count - len(states)) > 0:
-            await self._record(
-                [gap_line("", "", 0, f"{missing} of the Job's pods were deleted before they were seen")]
-            )
+            reason = f"{missing} of the Job's pods were deleted before they were seen, or ran in another cluster"
+            await self._record([gap_line("", "", 0, reason)])
 
     async def _read_pods(self) -> None:
         labels, fields = pod_selectors(self.job)
@@ -170,6 +205,9 @@ class JobTracker:
 
     def _list_pods(self) -> list[JsonObject]:
         return [each.pod for each in self._group.pods.values()]
+
+    def _list_pods_by_age(self) -> list[JsonObject]:
+        return sorted(self._list_pods(), key=lambda pod: meta.metadata(pod).get("creationTimestamp", ""))
 
     async def _wait(self, is_done: Callable[[], bool], timeout_s: float) -> bool:
         with contextlib.suppress(TimeoutError):
@@ -187,3 +225,14 @@ class JobTracker:
         self._tail.extend(lines[-TAIL_LINES:])
         self._tails.setdefault((first.pod, first.container), deque(maxlen=TAIL_LINES)).extend(lines[-TAIL_LINES:])
         await self._emit(lines)
+
+
+def _find_termination_message(pods: list[JsonObject], cause: Cause, main_container: str) -> str:
+    """Return the message of the container that has failed, or else of the main container that succeeded last."""
+    if cause.pod:
+        states = [roles.find_state(pod, cause.container) for pod in pods if meta.name(pod) == cause.pod]
+    else:
+        done = [pod for pod in pods if roles.has_succeeded(pod, main_container)]
+        states = [roles.find_state(pod, each) for pod in done for each in roles.list_main(pod, main_container)]
+    ended = [each["terminated"] for each in states if (each.get("terminated") or {}).get("message")]
+    return str(max(ended, key=lambda each: each.get("finishedAt") or "")["message"]) if ended else ""

@@ -85,3 +85,14 @@ def may_restart(pod: JsonObject, container: str) -> bool:
     found = next((each for each in list_containers(pod) if each["name"] == container), {})
     has_rules = bool(found.get("restartPolicyRules")) or restarts.has_restart_all_rule(spec)
     return has_rules or restarts.restart_policy(spec, found) != "Never"
+
+
+def has_ended(pod: JsonObject, container: str) -> bool:
+    """Return whether a container has exited, and will not run again in this pod."""
+    ended = (find_status(pod, container).get("state") or {}).get("terminated")
+    if ended is None or not may_restart(pod, container):
+        return ended is not None
+    spec = meta.spec(pod)
+    found = next((each for each in list_containers(pod) if each["name"] == container), {})
+    is_init = found not in spec["containers"] and found.get("restartPolicy") != "Always"
+    return ended.get("exitCode") == 0 and (is_init or restarts.restart_policy(spec, found) != "Always")

@@ -2,11 +2,11 @@
 
 import asyncio
 import functools
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Final
 
 from argosy._base.tasks import background
-from argosy._kube.objects import errors, meta
+from argosy._kube.objects import errors, meta, restarts
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk import retries
 from argosy._sdk.caller import RequestSender
@@ -23,12 +23,16 @@ CATCH_UP_S: Final = 5.0
 class PodGroup:
     """Has a task for each container of the pods that it is given. Its owner must call `stop` in the end."""
 
-    def __init__(self, client: RequestSender, emit: Emit[list[LogLine]], container: str = "") -> None:
+    def __init__(
+        self, client: RequestSender, emit: Emit[list[LogLine]], container: str = "", ignored: Sequence[str] = ()
+    ) -> None:
+        """Follow only `container`, if it is given, and never those in `ignored`."""
         self.pods: dict[str, PodState] = {}
         """The pods by UID."""
         self._client, self._emit, self._container = client, emit, container
+        self._ignored = ignored
         self._tasks: dict[asyncio.Future[None], PodState] = {}
-        self._init_containers: dict[asyncio.Future[None], str] = {}
+        self._containers: dict[asyncio.Future[None], str] = {}
         self._failure: asyncio.Future[BaseException] = asyncio.get_running_loop().create_future()
 
     def update(self, pod: JsonObject, start: Start, *, is_gone: bool = False, skips_restarts: bool = False) -> None:
@@ -45,7 +49,7 @@ class PodGroup:
             return
         earlier: list[asyncio.Future[None]] = []
         for each in containers.list_containers(pod):
-            if self._container not in ("", each["name"]):
+            if self._container not in ("", each["name"]) or each["name"] in self._ignored:
                 continue
             runs = containers.list_runs(containers.find_status(pod, each["name"]))
             first = max(runs) if runs and skips_restarts else 0
@@ -53,7 +57,7 @@ class PodGroup:
             task = self._spawn(self._follow(state, each["name"], first, own_start, list(earlier)), state)
             if each not in meta.spec(pod)["containers"] and each.get("restartPolicy") != "Always":
                 earlier.append(task)
-                self._init_containers[task] = each["name"]
+            self._containers[task] = each["name"]
 
     def _spawn(self, work: Coroutine[Any, Any, None], pod: PodState) -> asyncio.Future[None]:
         task = asyncio.ensure_future(work)
@@ -63,7 +67,7 @@ class PodGroup:
 
     def _forget(self, task: asyncio.Future[None]) -> None:
         del self._tasks[task]
-        self._init_containers.pop(task, None)
+        self._containers.pop(task, None)
         if not task.cancelled() and (error := task.exception()) and not self._failure.done():
             self._failure.set_result(error)
 
@@ -85,10 +89,27 @@ class PodGroup:
             raise self._failure.result()
 
     async def catch_up(self) -> None:
-        """Wait briefly for the logs of the init containers that are done, in pods that will get no further."""
-        done = [task for task, name in self._init_containers.items() if _has_initialized(self._tasks[task].pod, name)]
-        if done:
+        """Wait briefly for the logs of the containers that are done, in pods that will get no further."""
+        if done := self._list_done():
             await asyncio.wait(done, timeout=CATCH_UP_S)
+
+    async def finish_ended(self) -> None:
+        """Wait until the logs of the containers that are done have been read, however slow the caller is."""
+        # Lines follow those of the init containers, so an unfinished one would hold them up for ever.
+        while done := [task for task in self._list_done() if not _is_initializing(self._tasks[task].pod)]:
+            await asyncio.wait(done, timeout=CATCH_UP_S)
+
+    def _list_done(self) -> list[asyncio.Future[None]]:
+        pods = {task: state.pod for task, state in self._tasks.items() if not task.done()}
+        return [task for task, pod in pods.items() if _is_done(pod, self._containers[task])]
+
+    async def give_up(self, is_missed: Callable[[JsonObject], bool]) -> None:
+        """Stop reading, and report a gap for each pod whose logs have begun and not ended, if `is_missed` is true."""
+        unread = dict.fromkeys(self._tasks.values())
+        await self.stop()
+        for pod in unread:
+            if is_missed(pod.pod) and any(map(containers.list_runs, containers.list_statuses(pod.pod))):
+                await self._emit([gap_line(pod.name, "", 0, "the pod has not stopped")])
 
     async def stop(self) -> None:
         """Stop reading."""
@@ -103,7 +124,7 @@ class PodGroup:
             runs = containers.list_runs(containers.find_status(pod.pod, container))
             found = min((each for each in runs if each >= number), default=None)
             if found is None:
-                if pod.is_final or _has_initialized(pod.pod, container):
+                if pod.is_final or _is_done(pod.pod, container):
                     return
                 await pod.wait_for_change()
                 continue
@@ -134,6 +155,17 @@ class PodGroup:
 
     async def _report_gap(self, pod: PodState, container: str, number: int, reason: str) -> None:
         await self._emit([gap_line(pod.name, container, number, reason)])
+
+
+def _is_initializing(pod: JsonObject) -> bool:
+    plain = [each for each in meta.spec(pod).get("initContainers") or () if each.get("restartPolicy") != "Always"]
+    states = {each["name"]: containers.find_status(pod, each["name"]).get("state") or {} for each in plain}
+    return any("running" in state or not _is_done(pod, name) for name, state in states.items())
+
+
+def _is_done(pod: JsonObject, container: str) -> bool:
+    has_ended = containers.has_ended(pod, container) and not restarts.has_restart_all_rule(meta.spec(pod))
+    return has_ended or _has_initialized(pod, container)
 
 
 def _has_initialized(pod: JsonObject, container: str) -> bool:

@@ -10,7 +10,7 @@ from datetime import datetime
 from email.utils import formatdate
 from typing import Final
 
-from argosy._kube.objects import conditions, cron, meta
+from argosy._kube.objects import conditions, cron, cron_jobs, meta
 from argosy._kube.objects.cron import CronError, Schedule
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.times import parse_rfc3339, rfc3339
@@ -312,19 +312,10 @@ def job_name(cron_job: JsonObject, at_s: float) -> str:
 def new_job(cron_job: JsonObject, at_s: float) -> JsonObject:
     """Build the Job for the CronJob's run that is scheduled at the Unix time `at_s`."""
     spec = meta.spec(cron_job)
-    template = spec.get("jobTemplate") or {}
-    source = template.get("metadata") or {}
     zone = cron.load_time_zone(str(spec["timeZone"])) if spec.get("timeZone") else cron.load_time_zone("UTC")
     shown = datetime.fromtimestamp(at_s, zone).isoformat()
-    metadata: JsonObject = {
-        "name": job_name(cron_job, at_s),
-        "namespace": meta.namespace(cron_job),
-        "annotations": {**(source.get("annotations") or {}), SCHEDULED_TIME_ANNOTATION: shown.replace("+00:00", "Z")},
-        "ownerReferences": [meta.owner_reference(cron_job)],
-    }
-    if source.get("labels"):
-        metadata["labels"] = source["labels"]
-    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": template.get("spec") or {}}
+    annotations = {SCHEDULED_TIME_ANNOTATION: shown.replace("+00:00", "Z")}
+    return cron_jobs.build_job(cron_job, job_name(cron_job, at_s), annotations)
 
 
 def _earliest(cron_job: JsonObject, status: JsonObject) -> float:

@@ -4,25 +4,22 @@ It follows k8s.io/kubectl's `pkg/drain`: it cordons the node and evicts pods, re
 and static pods. It refuses pods without a controller or with an emptyDir, unless their loss is accepted.
 """
 
-import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
-from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._kube.objects import load_balancer as lb
 from argosy._kube.objects import meta
-from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
+from argosy._sdk.draining import rounds
+from argosy._sdk.draining.evictions import describe_loss, is_exempt_from_drain, is_finished
+from argosy._sdk.draining.rounds import POLL_S as POLL_S
+from argosy._sdk.draining.rounds import list_pods as list_pods
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.lifecycle.node_drain import cordon
 from argosy.deploy.lifecycle.node_drain.node_losses import LossError
-from argosy.deploy.nodes.evictions import describe_loss, evict_pod, is_exempt_from_drain, is_finished
-
-POLL_S: Final = 0.5
-MAX_PODS_IN_MESSAGE: Final = 3
 
 
 class DrainError(UserError):
@@ -39,11 +36,6 @@ class Drain:
     """Whether Succeeded and Failed pods stay, with their logs, because the node comes back."""
     lost: list[str] = field(default_factory=list)
     """The losses of the evictions so far. It is also complete after a drain that failed."""
-
-
-async def list_pods(api: Client, name: str) -> list[JsonObject]:
-    """Return the pods of a node. Raises ApiError."""
-    return list((await api.pods.list(namespace="", fields=f"spec.nodeName={name}")).items)
 
 
 @contextlib.asynccontextmanager
@@ -67,18 +59,8 @@ async def evict_pods(api: Client, name: str, drain: Drain) -> None:
 
     It ends early if the node is no longer Ready. Raises DrainError or LossError.
     """
-    left = "its pods have not been listed yet"
-    try:
-        async with asyncio.timeout(drain.timeout_s):
-            while left:
-                try:
-                    left = await _evict_and_check(api, name, drain)
-                except ApiError as error:
-                    left = error.message
-                if left:
-                    await asyncio.sleep(POLL_S)
-    except TimeoutError:
-        raise DrainError(f"the drain of {name} timed out after {drain.timeout_s:g} s: {left}") from None
+    if message := await rounds.repeat(lambda: _evict_and_check(api, name, drain), name, drain.timeout_s):
+        raise DrainError(message)
 
 
 async def _ready_node(api: Client, name: str) -> JsonObject | None:
@@ -101,16 +83,13 @@ async def _evict_and_check(api: Client, name: str, drain: Drain) -> str:
     # The command has checked this before, but a pod may have arrived since.
     if not drain.accept_loss and (losses := list(filter(None, map(describe_loss, going)))):
         raise LossError(f"the drain of {name}", losses)
-    refusals = []
-    for pod in (pod for pod in going if not meta.is_deleting(pod)):
-        refusals.append(await evict_pod(api, pod))
-        if not refusals[-1] and (loss := describe_loss(pod)) and loss not in drain.lost:
+
+    def record_loss(pod: JsonObject) -> None:
+        if (loss := describe_loss(pod)) and loss not in drain.lost:
             drain.lost.append(loss)
-    if refused := next(filter(None, refusals), ""):
-        return refused
-    if going:
-        shown = ", ".join(meta.key(pod) for pod in going[:MAX_PODS_IN_MESSAGE])
-        return f"{len(going)} pods have not terminated, such as {shown}"
+
+    if left := await rounds.evict_round(api, going, record_loss):
+        return left
     staying = {meta.uid(pod) for pod in pods}
     for piece in (await api.endpointslices.list()).items:
         for endpoint in piece.get("endpoints") or ():

@@ -35,6 +35,10 @@ async def builtin_kinds(client: Client) -> Resource:
     await client.typed.deployments.patch("a", {"spec": {"replcas": 1}})  # error: expected "Deployment
     await client.typed.deployments.apply({"spec": {"replicas": "1"}})  # error: Incompatible types
     await client.typed.jobs.wait("a", until=lambda job: job["status"]["done"])  # error: has no key "done"
+    await client.typed.jobs.run({"spec": {"backofLimit": 0}})  # error: Extra key "backofLimit"
+    done = await client.typed.jobs.run(await client.typed.cronjobs.trigger("a"))
+    done.pods[0]["spc"]  # error: has no key "spc"
+    (await client.typed.nodes.list_pods("a"))[0]["spc"]  # error: has no key "spc"
     async for event in client.typed.services.follow():
         event.object["spec"]["clusterIp"]  # error: has no key "clusterIp"
     (await client.typed.deployments.get("a", subresource="scale"))["status"]["selector"]
@@ -43,6 +47,7 @@ async def builtin_kinds(client: Client) -> Resource:
 def sync_handles(resources: TypedSyncResources) -> None:
     resources.pods.exec(resources.pods.get("a")["metadata"]["name"], ["id"])
     resources.deployments.get("a")["spec"]["replcas"]  # error: has no key "replcas"
+    resources.jobs.attach("a").job["spc"]  # error: has no key "spc"
     for event in resources.secrets.follow():
         event.object["dta"]  # error: has no key "dta"
 

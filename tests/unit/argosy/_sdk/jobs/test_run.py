@@ -6,7 +6,7 @@ import pytest
 
 from argosy import ApiError, JobFailed, LogLine, meta
 from argosy._kube.objects import errors
-from argosy._sdk.jobs import ownership
+from argosy._sdk.jobs import manifest as manifests
 from tests.support.scene import scene
 from tests.unit.argosy._sdk.pod_logs.cluster import POD_SPEC, FakeCluster, fake_cluster, timestamp
 
@@ -226,7 +226,7 @@ async def test_cancelling_at_any_time_leaves_no_job(cluster: FakeCluster, *, aft
 
 @scene(fake_cluster)
 async def test_another_program_attaches_and_cleans_up(cluster: FakeCluster) -> None:
-    await cluster.client.jobs.create(ownership.prepare(manifest(), "default", keep=False))
+    await cluster.client.jobs.create(manifests.prepare(manifest(), "default", keep=False))
     add_pod(cluster, "p")
     run = cluster.start("p")
     run.write("seen", at_s=0.1)

@@ -7,6 +7,7 @@ import pytest
 
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects import load_balancer as lb
+from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.load_balancer import EXCLUDE_NODE_LABEL
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
@@ -170,3 +171,28 @@ async def test_blocked_drain_knows_the_pods_that_it_has_destroyed(cluster: Clust
     assert drain.lost == ["pod default/lonely, which no controller replaces"]
     assert await cluster.get("pods", "default/lonely") is None
     assert await cluster.get("pods", "default/done") is not None
+
+
+@scene(run)
+async def test_the_sdks_drain_refuses_a_loss_and_respects_a_pdb(cluster: Cluster) -> None:
+    nodes = cluster.client.nodes
+    spec = {"nodeName": "a", "containers": [{"name": "main", "image": "any"}]}
+    await cluster.create(
+        "pods",
+        {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": "bare", "namespace": "default", "labels": {"app": "bare"}},
+            "spec": spec,
+        },
+    )
+    with pytest.raises(ApiError, match="default/bare, which no controller replaces"):
+        await nodes.drain("a")
+    assert await cordon_state(cluster, "a") == (False, False)
+    await cluster.create(PDBS, make_pdb(minAvailable=3))
+    await cluster.settle(5)
+    with pytest.raises(ApiError, match=r"timed out after 5 s.*disruption budget"):
+        await nodes.drain("a", accept_loss=True, timeout_s=5)
+    await cluster.client.poddisruptionbudgets.delete_collection(namespace="default")
+    assert all(key.startswith("default/web-") for key in await nodes.drain("a"))
+    assert [meta.labels(pod)["app"] for pod in await nodes.list_pods("a")] == ["agent"]

@@ -1,0 +1,1 @@
+"""Empties nodes, for `Nodes.drain` and for the commands that remove or upgrade them."""
