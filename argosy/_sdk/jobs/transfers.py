@@ -98,8 +98,9 @@ class Transfers:
         """
         paths: list[Path] = []
         failure = None
-        for slot, pod in _choose_attempts(job, pods, blamed, self._main).items() if self._files.outputs else ():
-            assert self._files.output_dir is not None
+        if self._files.output_dir is None:
+            return paths, failure
+        for slot, pod in _choose_attempts(job, pods, blamed, self._main).items():
             fetched = self._fetched.get(meta.uid(pod))
             for output in self._files.outputs:
                 name = PurePosixPath(output).name

@@ -1,3 +1,5 @@
+"""Runs a Job for each file that is named, and fetches their results."""
+
 import asyncio
 import sys
 from pathlib import Path
