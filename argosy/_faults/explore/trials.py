@@ -42,7 +42,7 @@ class Trials:
         """The runs without a fault that failures are checked against, by the step after which they linger."""
         self._suspected: list[Failure] = []
         self._confirming: list[tuple[Failure, asyncio.Event]] = []
-        self._errors = 0
+        self._errors = self._unconfirmed = 0
         self._racy_fields: set[tuple[Ref, str]] = set()
 
     def close(self) -> None:
@@ -165,6 +165,12 @@ class Trials:
                 finding.id = identify(point, confirmed)
                 self._report.findings.append(finding)
             return self._report.result_of(finding)
+        # A known race must not make the exploration inconclusive whenever its replays happen to pass.
+        if self._report.accepts(own_id := identify(point, failure)):
+            return "accepted"
+        if self._unconfirmed < MAX_ERROR_NOTES:
+            self._note(f"The run of {point} failed, but that was not confirmed: {failure.summarize()} (ID {own_id}).")
+        self._unconfirmed += 1
         return "not confirmed"
 
     def _join_finding(self, point: Point, failure: Failure) -> Finding | None:

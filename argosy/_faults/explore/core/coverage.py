@@ -20,6 +20,7 @@ TRIED: Final = (*DECIDED, "not reached", "not confirmed")
 """The results of completed runs. A resumed exploration repeats the other points."""
 FULL_COVERAGE: Final = 100.0
 NO_RESULT_REMEDY: Final = "Make the scenario repeatable, and replay only points that are still planned."
+UNCONFIRMED_REMEDY: Final = "It may be a race in the operator or the test. Read how it failed, and replay its point."
 _PREDICTABLE: Final = ("faults", "upgrade")
 """The checks whose points should apply. The others include guesses, such as values that a webhook rejects."""
 
@@ -124,8 +125,13 @@ def find_coverage_doubts(
     if not total.decided:
         reason = "No fault point has a result: its fault did not fire, or its failure could not be confirmed."
         return [Doubt(reason, remedy)]
-    return [
+    doubts = [
         Doubt(f"Most points of the check `{item.check}` have no result: {item.describe()}.", remedy)
         for item in coverage
         if item.check in _PREDICTABLE and 2 * item.decided < item.tried
     ]
+    # A race is a bug that fails only sometimes, so a failure that was seen is never a pass.
+    if not doubts and (seen := total.results["not confirmed"]):
+        reason = f"A run failed at {seen} of {total.planned} fault points, but that could not be confirmed."
+        doubts.append(Doubt(reason, UNCONFIRMED_REMEDY))
+    return doubts

@@ -138,6 +138,14 @@ def test_one_of_the_replays_must_fail_in_the_same_way(replay: Outcome, misses: i
     assert len(report.findings) == (result == "failed")
 
 
+def test_a_failure_that_does_not_repeat_is_described_and_can_be_accepted() -> None:
+    (known,) = judge({EARLY: Outcome(RACE)}).findings
+    (note,) = judge({EARLY: [Outcome(RACE), *[Outcome()] * MAX_REPLAYS]}).notes
+    assert RACE.summarize() in note and known.id in note
+    report = judge({EARLY: [Outcome(RACE), *[Outcome()] * MAX_REPLAYS]}, accepted={known.id: ""})
+    assert report.results == {EARLY: "accepted"}
+
+
 def test_a_point_passes_only_if_its_fault_was_tested() -> None:
     report = judge({EARLY: Outcome(), LATE: Outcome(is_tested=False)})
     assert report.results == {EARLY: "passed", LATE: "not reached"}

@@ -25,7 +25,7 @@ def test_a_point_without_a_result_is_no_coverage(result: Result) -> None:
     report = Report(points=points, results=dict(zip(points, results, strict=False)), min_coverage=50)
     assert report.verdict == "inconclusive"
     report.results[points[4]] = "passed"
-    assert not report.doubts
+    assert bool(report.doubts) == (result == "not confirmed")
     text = format_report(report, str)
     assert "3 of 8 tested" in text and "No findings at 3 of 8 fault points" in text
 

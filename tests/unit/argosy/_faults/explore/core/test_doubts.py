@@ -20,6 +20,7 @@ from tests.unit.argosy._faults.explore.core.traces import ref
         (9, ["passed", "passed"], "The budget ran out after 2 of 9"),
         (3, ["passed", "not reached", "not confirmed"], "Most points of the check `faults` have no result"),
         (3, ["passed", "passed", "not reached"], ""),
+        (3, ["passed", "passed", "not confirmed"], "A run failed at 1 of 3 fault points"),
         (3, ["passed", "passed", "outdated"], "The budget ran out after 2 of 3"),
     ],
 )
