@@ -58,7 +58,7 @@ class Attempt:
         self._clients.is_pod_ready = bed.application.is_named_pod_ready
         self._waiter = Waiter(bed, self._clients, result)
         self.checks = Checks(bed, self._clients, self._waiter, result, is_patient=is_patient)
-        self._has_missed_leader = False
+        self._has_missed_leader = self._is_out_of_time = False
         self._members = coverage.Membership()
         self._lead_s = min(LEAD_S, bed.options.duration_s / 20)
 
@@ -80,6 +80,7 @@ class Attempt:
             finally:
                 self._bed.loop.run(self._clients.stop())
             stopped_s = self._now_s()
+            self._warn_of_unrun(steps, has_recovered=not problem)
             self.checks.judge(problem)
             self._measure_downtime(start_s, stopped_s, is_cut_short=bool(problem) or self._bed.stop.is_set())
             if steps:
@@ -98,6 +99,16 @@ class Attempt:
             result.events = [
                 replace(each, at_s=each.at_s - self._origin_s) for each in events if each.at_s >= self._origin_s
             ]
+
+    def _warn_of_unrun(self, steps: dict[int, Step], *, has_recovered: bool) -> None:
+        """Name the faults after the last that ran, unless the duration has ended the test."""
+        last = max((each.number for each in self._result.faults), default=0)
+        later = {number: step for number, step in steps.items() if number > last and not self._is_pointless(step)}
+        unrun = [f"{number} ({step.fault.kind})" for number, step in later.items()]
+        if unrun and not self._is_out_of_time:
+            reason = "the test ended early" if has_recovered else "the test could not go on without a recovery"
+            noun = "faults" if unrun[1:] else "fault"
+            self._result.warn(f"{noun} {join_names(unrun)} never ran, because {reason}")
 
     def _judge_availability(self) -> None:
         result, limit_s = self._result, self._options.max_downtime_s
@@ -139,6 +150,7 @@ class Attempt:
                 continue
             if index >= required and self._now_s() + step.for_s > start_s + self._options.duration_s:
                 self._result.warn(f"recovery was slow, so there was no time for faults {number} and later")
+                self._is_out_of_time = True
                 break
             waiter.sleep_until(start_s + step.at_s)
             # A fault that finds no write in flight proves nothing.
@@ -192,6 +204,7 @@ class Attempt:
                 for each in running:
                     if each.is_due():
                         each.end()
+        waiter.lifted_s = self._now_s()
         for each in running:
             outstanding = self._finish(each, is_alone=len(running) == 1) or outstanding
         self._note_members()

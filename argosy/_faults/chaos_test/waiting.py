@@ -1,6 +1,7 @@
 """Waits for the application under test to recover, shows progress meanwhile, and explains why it did not."""
 
 import contextlib
+import math
 from collections.abc import Callable
 from typing import Final
 
@@ -11,6 +12,8 @@ from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 
 SET_UP_AGAIN_S: Final = 5.0
+MAX_NODE_SHARE: Final = 0.5
+"""How much of `--recovery-timeout` a node may use up before the target is no longer to blame for missing it."""
 
 
 class Waiter:
@@ -19,6 +22,10 @@ class Waiter:
     def __init__(self, bed: Testbed, clients: Clients, result: ChaosTestResult) -> None:
         self._bed, self._options, self._application = bed, bed.options, bed.application
         self._clients, self._result, self.now_s = clients, result, clients.now_s
+        self.lifted_s = math.inf
+        """When the last fault was lifted. Its `healed_s` is later, as that includes the wait for its pods."""
+        self._silent_s: dict[str, float] = {}
+        """When each node was last seen to be down during a wait."""
 
     def say(self, text: str, at_s: float | None = None) -> None:
         """Print a line of progress, with the time of what it reports, which is by default now."""
@@ -28,10 +35,18 @@ class Waiter:
         """Wait until a condition holds, and show progress. Return False after the timeout or Ctrl-C."""
 
         def show_progress() -> None:
+            self._silent_s |= dict.fromkeys(self._bed.ask(self._application.list_silent_nodes), self.now_s())
             if self._bed.progress.is_due:
                 self.say(f"{self._result.acknowledged:,} writes acknowledged{doing and '; '}{doing}")
 
         return self._bed.wait_for(is_done, timeout_s, show_progress)
+
+    def list_late_nodes(self) -> list[str]:
+        """Return the nodes that are down, or that were for much of the time that the target had to recover."""
+        late = set(self._bed.ask(self._application.list_silent_nodes))
+        limit_s = self.lifted_s + MAX_NODE_SHARE * self._options.recovery_timeout_s
+        late |= {node for node, at_s in self._silent_s.items() if at_s > limit_s}
+        return sorted(late)
 
     def sleep_until(self, at_s: float) -> None:
         """Wait until a time or Ctrl-C."""

@@ -19,6 +19,7 @@ from argosy._faults.chaos_test.result import Anomaly, ChaosTestResult, FaultRun,
 from argosy._faults.chaos_test.testbed import Testbed
 from argosy._faults.chaos_test.traffic.clients import Clients
 from argosy._faults.chaos_test.waiting import Waiter
+from argosy._faults.engine.machine import describe_load
 from argosy._kube.objects import meta
 from argosy.deploy.faults.fault import join_names
 
@@ -207,7 +208,7 @@ class Checks:
         last = [fault.number for fault in self._result.faults if not fault.problem][-1:]
         when = f"after fault {last[0]}" if last else "although no fault had run"
         text = f"{join_names(behind)} had replicated before, but did not catch up in {now_s() - start_s:.0f} s {when}"
-        if self.is_healed and not self._bed.ask(self._bed.application.list_silent_nodes):
+        if self.is_healed and not self._waiter.list_late_nodes():
             self._behind = Anomaly("behind", text, faults=last)
         else:
             self._result.doubts.append(f"{text}, which may not be the target's fault")
@@ -242,9 +243,9 @@ class Checks:
                 f"clients could not reach {join_names(withheld)} at an address that was another pod's before; "
                 "if the workload needs such a pod, name it as a target"
             )
-        if nodes := self._bed.ask(self._bed.application.list_silent_nodes):
+        if nodes := self._waiter.list_late_nodes():
             text = f"{', '.join(nodes)} did not come back in time, which is not the target's fault"
-            result.doubts.append(f"{text}; if this machine is busy, raise --recovery-timeout")
+            result.doubts.append(f"{text}; if this machine is busy ({describe_load()}), raise --recovery-timeout")
         elif deleted := self._bed.ask(self._bed.application.explain_deleted_target):
             result.doubts.append(deleted)
         elif any(fault.is_stuck for fault in result.faults):

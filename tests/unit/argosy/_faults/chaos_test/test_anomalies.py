@@ -116,6 +116,23 @@ def test_linearizability_is_inconclusive_beyond_its_budget(budget: int, exit_cod
     assert result.exit_code == exit_code
 
 
+@pytest.mark.parametrize(("first_lost_s", "verdict"), [(99.5, "passed"), (90, "failed"), (0, "failed")])
+def test_accepting_the_loss_of_recent_writes_accepts_no_older_ones(first_lost_s: float, verdict: str) -> None:
+    def lose_since(first_s: float, accepted: tuple[str, ...] = (), fault_s: float = 100) -> ChaosTestResult:
+        result = passing_result()
+        result.operations = [write(number, at_s, at_s + 0.1) for number, at_s in enumerate((0, 1, 90, 99, 99.5), 1)]
+        lost = [each for each in result.operations if first_s <= each.begun_s < fault_s]
+        result.faults = [FaultRun(1, "kill", "", fault_s, fault_s + 1, lost=len(lost), first_lost_s=first_s)]
+        result.anomalies = [Anomaly("lost", "writes were lost", lost)]
+        accept_known(result, accepted)
+        return result
+
+    recent, total = ((lose_since(each).anomalies[0].id,) for each in (99, 0))
+    assert lose_since(first_lost_s, recent).verdict == verdict
+    assert lose_since(first_lost_s, total).verdict == "passed"
+    assert lose_since(0, recent, fault_s=2).verdict == "failed"
+
+
 def test_accepting_the_losses_of_one_kind_of_fault_accepts_no_other(tmp_path: Path) -> None:
     def lose_in(*kinds: str, accepted: tuple[str, ...] = ()) -> ChaosTestResult:
         result = passing_result()

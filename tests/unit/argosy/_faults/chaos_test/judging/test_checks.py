@@ -87,6 +87,23 @@ def test_a_pod_that_only_the_next_fault_would_make_ready_fails(application: Appl
     application.list_problems = lambda: ["db-0 is not ready"] * (len(application.victims) == 1)
     result = application.run(list, timeout_s=0.5, kinds=("pause", "kill"))
     assert [each.kind for each in result.anomalies] == ["unrecovered"] and len(result.faults) == 1
+    assert any("2 (" in each and "never ran" in each for each in result.warnings)
+
+
+def test_a_node_that_used_up_the_time_to_recover_leaves_the_test_inconclusive(application: Application) -> None:
+    def list_problems() -> list[str]:
+        application.silent_nodes = ["node-1"] * len(application.victims)
+        return ["db-0 has not restarted"] * len(application.victims)
+
+    def explain_too_late() -> float:
+        application.list_silent_nodes = list  # The node is back just as the wait ends.
+        return 0.0
+
+    application.list_problems = list_problems
+    application.measure_delay_s = lambda: explain_too_late() if application.silent_nodes else 0.0
+    result = application.run(list, timeout_s=0.5, kinds=("pause", "kill"))
+    assert result.verdict == "inconclusive" and "node-1 did not come back in time" in result.doubts[0]
+    assert "its load is" in result.doubts[0]
 
 
 @pytest.mark.parametrize(
