@@ -1,13 +1,18 @@
 """Test how the runs of `--traffic` are judged. tests/e2e/faults/test_check.py runs one in a cluster."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from argosy._diagnosis.traffic.samples import Outcome
 from argosy._faults.check.attempts import Attempt, assess
 from argosy._faults.check.causes.explain import build_scene
 from argosy._faults.check.planning import SCENARIOS
+from argosy._faults.engine.changes.running import Failure
 from argosy._faults.engine.evidence import CommandRun
 from argosy._faults.engine.judges.requests import is_quiet
+from argosy._faults.engine.traffic.command import _Runs
+from argosy._faults.engine.traffic.network.commands import Run
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
 from tests.unit.argosy._faults.engine.builders import evidence, stream
@@ -50,3 +55,13 @@ def test_errors_have_ended_once_a_whole_run_has_passed() -> None:
 def test_a_command_that_cannot_run_is_rejected(text: str, problem: str) -> None:
     with pytest.raises(FaultError, match=f"--traffic.*{problem}"):
         parse_requests([], [], [text])
+
+
+@pytest.mark.parametrize(("has_timed_out", "slack_s"), [(True, 0), (False, 1200)])
+def test_a_command_that_never_ends_is_not_waited_for_twice(has_timed_out: bool, slack_s: float) -> None:
+    failure = Failure("was stopped: at last", "its: output", has_timed_out)
+    host = SimpleNamespace(read_runs=lambda: [Run(0.0), Run(0.0, 600.0, failure)], stop=list)
+    samples: list[CommandRun] = []
+    (runs := _Runs(host, NAME, samples.append)).stop()
+    assert runs.slack_s == slack_s
+    assert [(each.error, each.output) for each in samples] == [(failure.ending, failure.output)]
