@@ -92,11 +92,14 @@ def _describe_ending(encoded: object) -> str:
     return _ENDINGS.get(value[-1:], "") if is_line else ""
 
 
+def decompress_release(stored: bytes | str) -> bytes:
+    """Return the JSON of a release, which Helm compresses and encodes in base64. Raises ValueError or zlib.error."""
+    return zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(base64.b64decode(stored), MAX_RELEASE_BYTES)
+
+
 def _list_unstarted_hooks(secret: JsonObject) -> tuple[Hook, ...]:
     try:
-        # Helm encodes the compressed release in base64 itself, and the API does so again.
-        compressed = base64.b64decode(base64.b64decode(secret["data"]["release"]))
-        text = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(compressed, MAX_RELEASE_BYTES)
+        text = decompress_release(base64.b64decode(secret["data"]["release"]))
         release = msgspec.json.decode(text, type=_Release)
     except KeyError, TypeError, ValueError, RecursionError, zlib.error:
         return ()

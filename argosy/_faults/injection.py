@@ -333,6 +333,8 @@ class Injection:
         for final in healed.objects:
             report_healed(self._objects, final)
         self._report_notices(healed.faults)
+        if healed.problem:
+            raise FaultError(healed.problem)
         if healed.warning:
             warnings.warn(healed.warning, stacklevel=2)
         ended = {fault.begun_s: fault for fault in healed.faults}

@@ -8,7 +8,7 @@ from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.fault import Fault, FaultError
 from argosy.deploy.faults.fault_objects import ApiUnavailable, FaultObjects, FaultsDisabled
-from argosy.deploy.faults.undo.leftovers import undo_leftovers
+from argosy.deploy.faults.undo.leftovers import Undone, heal_leftovers
 from argosy.deploy.faults.undo.records import read_records
 
 if TYPE_CHECKING:
@@ -26,6 +26,10 @@ class Healed(NamedTuple):
     warning: str = ""
     undone: Sequence[str] = ()
     """What killed runs of `argosy check` or `argosy chaos test` had left."""
+    kept: Sequence[str] = ()
+    """What they had left too, but somebody has changed or deployed since."""
+    problem: str = ""
+    """Which of their records cannot be read. The caller fails with it, after it has reported the rest."""
 
 
 def heal_all_kinds(cluster: LocalCluster | None, objects: FaultObjects, ids: Sequence[str]) -> Healed:
@@ -59,8 +63,8 @@ def heal_all_kinds(cluster: LocalCluster | None, objects: FaultObjects, ids: Seq
         return Healed(faults, warning=f"faults that are API objects, if there are any, were not healed: {error}")
     chosen = [fault for fault in found if not ids or meta.name(fault) in names]
     deleted, warning = heal_objects(objects, chosen)
-    undone = undo_leftovers(cluster, objects, runs) if runs or (not ids and objects.is_running()) else []
-    return Healed(faults, deleted, warning, undone)
+    undone = heal_leftovers(cluster, objects, runs) if runs or (not ids and objects.is_running()) else Undone()
+    return Healed(faults, deleted, warning, undone.texts, undone.kept, undone.problem)
 
 
 def heal_objects(objects: FaultObjects, chosen: Sequence[JsonObject]) -> tuple[list[JsonObject], str]:

@@ -405,9 +405,13 @@ def heal(
         print(f"Healed: {object_to_json(obj)['what']}.")
     for text in healed.undone:
         print(f"Undid: {text}.")
+    for text in healed.kept:
+        print(f"Left alone: {text}.")
     for text in list_warnings(healed.faults, chosen.cluster):
         print(f"Warning: {text}.")
     print_lapses(healed.objects)
+    if healed.problem:
+        raise FaultError(healed.problem)
     if healed.warning:
         print(f"Warning: {healed.warning}.", file=sys.stderr)
     elif not healed.faults and not healed.objects and not healed.undone:

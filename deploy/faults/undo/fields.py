@@ -1,13 +1,19 @@
 """Finds the fields in which two versions of an object differ, and takes such changes back. This is pure."""
 
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Collection, Iterator, Sequence
+from typing import Any, Final
 
 import msgspec
 
 from argosy._kube.objects import meta
 from argosy._kube.objects.merge_patch import is_json_equal
 from argosy._kube.objects.types import JsonObject
+
+_GROUPS: Final = ("affinity", "annotations", "labels", "lifecycle", "limits", "metadata", "requests", "resources")
+"""The objects whose fields are independent. Any other, such as a probe, may be invalid without one of its fields."""
+_STRATEGIES: Final = ("strategy", "updateStrategy")
+"""The objects whose `type` decides which other fields they may have."""
+_TEMPLATE: Final = ("spec", "template")
 
 
 class Item(msgspec.Struct, frozen=True):
@@ -37,18 +43,44 @@ def format_path(path: Path) -> str:
     return "".join(f"[{each.name}]" if isinstance(each, Item) else f".{each}" for each in path).removeprefix(".")
 
 
-def revert(obj: JsonObject, changes: Sequence[FieldChange]) -> JsonObject:
-    """Return an object without those of the changes that it still has. The argument is not modified."""
-    # What replaced a removed field may have to stay, and fields such as a probe's handlers exclude each other.
-    staying = {each.path[:-1] for each in changes if each.old is None and _take_out(read(obj, each.path), each.new)}
+def split_additions(changes: Sequence[FieldChange]) -> Iterator[FieldChange]:
+    """Yield the smallest changes that can be taken back alone. An added `lifecycle` yields its hooks."""
     for change in changes:
-        current = read(obj, change.path)
-        if change.old is None:
-            if current is not None:
-                obj = _write(obj, change.path, _take_out(current, change.new))
-        elif is_json_equal(current, change.new) and not (change.new is None and change.path[:-1] in staying):
+        if change.old is None and change.new and isinstance(change.new, dict) and change.path[-1] in _GROUPS:
+            yield from split_additions(
+                [FieldChange((*change.path, key), None, new) for key, new in change.new.items()]
+            )
+        else:
+            yield change
+
+
+def revert(obj: JsonObject, changes: Sequence[FieldChange], adopted: Collection[Path] = ()) -> JsonObject:
+    """Return an object without those of the changes that it still has. The argument is not modified.
+
+    `adopted` are the paths from `split_additions` whose values must stay.
+    """
+    left = list_remaining(obj, changes)
+    edited = {each.path for each in left if not is_json_equal(read(obj, each.path), each.new)}
+    staying = {each.path for each in left if each.path in edited or each.path in adopted}
+    if any(path[:2] == _TEMPLATE and read(obj, path) is not None for path in edited):
+        # Whoever has tuned one part of a fix relies on the rest, as a longer hook does on the grace period.
+        staying |= {each.path for each in left if each.path[:2] == _TEMPLATE}
+    parents = {path[:-1] for path in staying}
+    for change in left:
+        parent = change.path[:-1]
+        # What replaced a removed field may have to stay, and fields such as a probe's handlers exclude each other.
+        is_excluded = parent in parents and (change.new is None or parent[-1] in _STRATEGIES)
+        if change.path not in staying and not is_excluded:
             obj = _write(obj, change.path, change.old)
+    for change in changes:
+        if change.old is None and _is_hollow(read(obj, change.path)) and not _is_hollow(change.new):
+            obj = _write(obj, change.path, None)
     return obj
+
+
+def list_remaining(obj: JsonObject, changes: Sequence[FieldChange]) -> list[FieldChange]:
+    """Return the changes from `split_additions` whose fields do not have their former values in an object."""
+    return [each for each in split_additions(changes) if not is_json_equal(read(obj, each.path), each.old)]
 
 
 def combine(first: Sequence[FieldChange], second: Sequence[FieldChange]) -> list[FieldChange]:
@@ -100,14 +132,9 @@ def _compare(path: Path, old: Any, new: Any) -> Iterator[FieldChange]:
         yield FieldChange(path, old, new)
 
 
-def _take_out(current: Any, added: Any) -> Any:
-    """Return a value without what was added to it, or None if nothing else is left."""
-    if is_json_equal(current, added):
-        return None
-    if not isinstance(current, dict) or not isinstance(added, dict):
-        return current
-    left = {key: _take_out(value, added[key]) if key in added else value for key, value in current.items()}
-    return {key: value for key, value in left.items() if value is not None} or None
+def _is_hollow(value: Any) -> bool:
+    """Return whether a value is an object that has at most empty objects in it."""
+    return isinstance(value, dict) and all(map(_is_hollow, value.values()))
 
 
 def _write(value: Any, path: Path, new: Any) -> Any:

@@ -22,12 +22,14 @@ from argosy._sdk.discovery import ApiResource
 from argosy._sdk.resource import PatchType
 from argosy.deploy.faults.components import LocalCluster
 from argosy.deploy.faults.fault import FaultError
-from argosy.deploy.faults.undo import fields, managers, steps
+from argosy.deploy.faults.undo import fields, managers, manifests, steps
 from argosy.deploy.faults.undo.others import Others
 from argosy.deploy.faults.undo.records import Address, Records, RunRecord, Step, change_records
 from argosy.deploy.linux import locks
 
 RESTORE_ATTEMPTS: Final = 5
+LABELED_GROUPS: Final = ("apps", "autoscaling", "batch", "policy")
+"""The API groups whose objects get a step's label when it changes them."""
 
 
 class Locked(FaultError):
@@ -79,7 +81,7 @@ class Journal:
             records[record.id] = wanted
 
         async with self._saving:
-            await change_records(self._client, take)
+            await change_records(self._client, take, needs_all=True)  # An unreadable record may hold any lock.
             self._record = wanted
 
     async def patch(
@@ -112,11 +114,13 @@ class Journal:
             before = await steps.read_object(self._client, address, subresource) if subresource else obj
             # Only the API server knows the defaults that it will add, and what a strategic merge does to a list.
             changes = fields.list_changes(before, await send(obj, dry_run=True))
-            earlier = [each for each in managers.list_entries(obj) if each.get("subresource") != "status"]
-            # Most conflicts come from the status. Without another save, the next attempt is quicker than those.
-            if (meta.uid(obj), changes, earlier) != (step.uid, step.changes, step.earlier_managers):
-                step.uid, step.changes, step.earlier_managers = meta.uid(obj), changes, earlier
+            if await self._describe(step, obj, changes):
                 await self._save(step)
+            if step.is_labeled and step.label not in meta.labels(obj):
+                # It is a write of its own, because a subresource has no labels.
+                label = steps.require_version({"metadata": {"labels": {step.label: ""}}}, obj)
+                obj = await handle.patch(address.name, label, namespace=address.namespace, field_manager=step.manager)
+                await self._check_label(step, obj)
             return await send(obj)
 
         written = await self._write(step, lambda: steps.repeat_on_conflict(write))
@@ -126,12 +130,16 @@ class Journal:
     async def create(self, text: str, address: Address, obj: JsonObject) -> Step:
         """Create an object, and return the step for `undo`. Raises ApiError or FaultError."""
         step, handle = self._begin(text, address), steps.find_handle(self._client, address)
+        step.is_labeled = True
 
         async def write() -> JsonObject:
             await self._save(step)
-            return await handle.create(obj, namespace=address.namespace, field_manager=step.manager)
+            labeled = {**obj, "metadata": {**meta.metadata(obj), "labels": {**meta.labels(obj), step.label: ""}}}
+            return await handle.create(labeled, namespace=address.namespace, field_manager=step.manager)
 
-        await self.others.accept(address, await self._write(step, write))
+        created = await self._write(step, write)
+        await self._check_label(step, created)
+        await self.others.accept(address, created)
         return step
 
     async def undo(self, step: Step) -> None:
@@ -188,6 +196,29 @@ class Journal:
 
     def _begin(self, text: str, address: Address) -> Step:
         return Step(text, address, f"argosy-{self.run_id}-{next(self._numbers)}")
+
+    async def _describe(self, step: Step, obj: JsonObject, changes: list[fields.FieldChange]) -> bool:
+        """Put into a step what it takes to undo these changes of an object, and return whether that is new."""
+        entries = managers.list_entries(obj)
+        earlier = [
+            each for each in entries if each.get("subresource") != "status" and each["manager"] != step.manager
+        ]
+        # Most conflicts come from the status. Without another save, the next attempt is quicker than those.
+        if (meta.uid(obj), changes, earlier) == (step.uid, step.changes, step.earlier_managers):
+            return False
+        step.uid, step.changes, step.earlier_managers = meta.uid(obj), changes, earlier
+        if not all("annotations" in each.path for each in changes):  # Nobody deploys the request for a restart.
+            found = await manifests.read_manifests(self._client, step.address, obj)
+            step.earlier_manifests = manifests.summarize(found, changes)
+            # An operator may copy its resource's labels to pods, and may reset those of the objects that it owns.
+            step.is_labeled = step.address.group in LABELED_GROUPS and not meta.controller_of(obj)
+        return True
+
+    async def _check_label(self, step: Step, written: JsonObject) -> None:
+        """Do without the label if admission has removed it, which must not look like the user's replacement."""
+        if step.label not in meta.labels(written):
+            step.is_labeled = False
+            await self._save(step)
 
     async def _write(self, step: Step, write: Callable[[], Awaitable[JsonObject]]) -> JsonObject:
         try:

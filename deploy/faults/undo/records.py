@@ -5,15 +5,16 @@ All are in one ConfigMap, so that a single conditional write both checks the oth
 
 import asyncio
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
+from argosy._base.errors import describe_error
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.fault import FaultError
-from argosy.deploy.faults.undo.fields import FieldChange
+from argosy.deploy.faults.undo.fields import FieldChange, Path
 
 if TYPE_CHECKING:
     from argosy._sdk.client import Client
@@ -42,6 +43,13 @@ class Address(msgspec.Struct, frozen=True):
         return f"{self.kind.lower()}/{self.name}"
 
 
+class EarlierManifest(msgspec.Struct, frozen=True):
+    """The manifest from which a tool had deployed an object before a step, and which changed fields it had."""
+
+    version: str
+    paths: list[Path] = []
+
+
 class Step(msgspec.Struct):
     """One write to an object, with what it takes to undo it."""
 
@@ -57,6 +65,19 @@ class Step(msgspec.Struct):
     earlier_managers: list[JsonObject] = []
     is_kept: bool = False
     """Whether the change stays if the run comes to its end."""
+    earlier_manifests: dict[str, EarlierManifest] | None = None
+    """The object's manifests by tool, or None if they were not read."""
+    is_labeled: bool = False
+    """Whether the step first puts `label` on the object.
+
+    Replacing an object changes no manager of the fields that keep their values, but it drops this label. All that
+    the object then has came from the user's file.
+    """
+
+    @property
+    def label(self) -> str:
+        """The key of the label that only this step uses."""
+        return f"undo.argosy.io/{self.manager}"
 
 
 class RunRecord(msgspec.Struct):
@@ -95,18 +116,42 @@ class RunRecord(msgspec.Struct):
 type Records = dict[str, RunRecord]
 
 
-async def read_records(client: Client) -> Records:
-    """Return the records by their IDs. Raises ApiError or FaultError."""
+class Stored(NamedTuple):
+    """The contents of the ConfigMap."""
+
+    records: Records
+    unreadable: dict[str, str]
+    """What is wrong with each other key, and what to do about it."""
+
+    def check_is_readable(self) -> None:
+        """Raise FaultError if a key is unreadable."""
+        if self.unreadable:
+            raise FaultError("; ".join(self.unreadable.values()))
+
+
+async def read_stored(client: Client) -> Stored:
+    """Return the records, and what cannot be read beside them. Raises ApiError."""
     return decode_records(await _read_config_map(client) or {})
 
 
-async def change_records(client: Client, change: Callable[[Records], object]) -> None:
-    """Let a function modify the records, and store the result unless it raises. Raises ApiError or FaultError."""
+async def read_records(client: Client) -> Records:
+    """Return the readable records by their IDs. Raises ApiError."""
+    return (await read_stored(client)).records
+
+
+async def change_records(client: Client, change: Callable[[Records], object], *, needs_all: bool = False) -> None:
+    """Let a function modify the records, and store the result unless it raises. Raises ApiError or FaultError.
+
+    Unreadable keys stay as they are, or are an error with `needs_all`.
+    """
     for attempt in range(MAX_ATTEMPTS):
-        stored = await _read_config_map(client)
-        records = decode_records(stored or {})
-        change(records)
-        data = {key: msgspec.json.encode(each).decode() for key, each in records.items()}
+        stored = await _read_config_map(client) or {}
+        found = decode_records(stored)
+        if needs_all:
+            found.check_is_readable()
+        change(found.records)
+        data = {key: stored["data"][key] for key in found.unreadable}
+        data |= {key: msgspec.json.encode(each).decode() for key, each in found.records.items()}
         try:
             if stored and data:
                 await client.configmaps.update({**stored, "data": data})
@@ -124,16 +169,36 @@ async def change_records(client: Client, change: Callable[[Records], object]) ->
     raise FaultError(f"other runs keep changing the ConfigMap {NAME} in {NAMESPACE}; try again")
 
 
-def decode_records(config_map: JsonObject) -> Records:
-    """Return the records in the ConfigMap. Raises FaultError if one is damaged or of a later release."""
-    where = f"the ConfigMap {NAME} in {NAMESPACE}"
-    try:
-        records = {key: msgspec.json.decode(text, type=RunRecord) for key, text in config_map.get("data", {}).items()}
-    except msgspec.DecodeError as error:
-        raise FaultError(f"{where} is damaged ({error}); undo by hand what it lists, and delete it") from None
-    if any(each.format > FORMAT for each in records.values()):
-        raise FaultError(f"a later release of Argosy wrote {where}; heal the cluster with that release")
-    return records
+def decode_records(config_map: JsonObject) -> Stored:
+    """Return the records in the ConfigMap. One that is damaged or of a later release does not hide the others."""
+    stored = Stored({}, {})
+    for key, text in (config_map.get("data") or {}).items():
+        where = f"the key {key} of the ConfigMap {NAME} in {NAMESPACE}"
+        try:
+            if msgspec.json.decode(text, type=_Header).format > FORMAT:
+                stored.unreadable[key] = (
+                    f"a later release of Argosy wrote {where}; heal the cluster with that release"
+                )
+            elif (record := msgspec.json.decode(text, type=RunRecord)).id == key:
+                stored.records[key] = record
+            else:
+                stored.unreadable[key] = _describe_damage(where, key, "it has the record of another run")
+        except (msgspec.DecodeError, RecursionError) as error:
+            stored.unreadable[key] = _describe_damage(where, key, describe_error(error))
+    return stored
+
+
+class _Header(msgspec.Struct):
+    format: int = FORMAT
+
+
+def _describe_damage(where: str, key: str, reason: str) -> str:
+    # The API server allows only letters, digits and `-._` in a key.
+    remove = f"""kubectl patch configmap {NAME} -n {NAMESPACE} -p '{{"data":{{"{key}":null}}}}'"""
+    return (
+        f"{where} is damaged ({reason}), and may hide what a killed run has left; undo by hand what it lists, and "
+        f"remove it with `{remove}`"
+    )
 
 
 async def _read_config_map(client: Client) -> JsonObject | None:

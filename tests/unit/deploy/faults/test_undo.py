@@ -46,9 +46,11 @@ async def read_container(world: World) -> dict:
     return (await read(world))[0]["template"]["spec"]["containers"][0]
 
 
-async def heal(world: World) -> None:
+async def heal(world: World) -> leftovers.Undone:
+    undone = leftovers.Undone()
     for record in (await read_records(world.client)).values():
-        await leftovers._undo_steps(world.client, record)
+        await leftovers._undo_steps(world.client, record, undone)
+    return undone
 
 
 @scene(in_cluster)
@@ -189,7 +191,7 @@ async def test_only_a_run_without_its_process_has_ended(world: World, *, tmp_pat
 def test_a_record_of_a_later_release_is_refused() -> None:
     record = {"id": "a", "command": "", "started": "", "format": records.FORMAT + 1}
     with pytest.raises(FaultError, match="a later release"):
-        records.decode_records({"data": {"a": json.dumps(record)}})
+        records.decode_records({"data": {"a": json.dumps(record)}}).check_is_readable()
 
 
 @scene(in_cluster)
