@@ -86,10 +86,11 @@ def _delete(layout: Layout) -> None:
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 
-    problem, name = None, layout.name
+    problem, name, note = None, layout.name, ""
     with launch.lock_cluster(layout), Progress().step(f"cluster {name!r} is removed", to=f"remove cluster {name!r}"):
         try:
             if cleanup.classify(layout) in cleanup.REMOVABLE:
+                note = user_kubeconfigs.describe_earlier_context(os.environ, layout)
                 user_kubeconfigs.remove_cluster_context(os.environ, layout)
         except (kubeconfig.KubeconfigError, OSError) as error:  # A broken kubeconfig must not prevent the deletion.
             problem = error
@@ -97,6 +98,8 @@ def _delete(layout: Layout) -> None:
     print(f"Its logs are in {layout.log_dir}.")
     if problem is not None:
         raise problem
+    if note:
+        print(note)
 
 
 def _enter_rootless_remains(layout: Layout) -> None:

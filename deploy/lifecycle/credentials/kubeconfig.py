@@ -65,6 +65,22 @@ def merge(file: str, added: KubeconfigData, own: Identity | None = None, others:
     return kept_as
 
 
+def read_current_context(files: Sequence[str]) -> str:
+    """Return the context that kubectl takes from these files, or "" if there is none."""
+    return next((str(name) for config in _read_all(files) if (name := config.get("current-context"))), "")
+
+
+def has_context(files: Sequence[str], name: str) -> bool:
+    """Return whether one of these files has a context with this name."""
+    return any(item.get("name") == name for config in _read_all(files) for item in list_section(config, "contexts"))
+
+
+def _read_all(files: Sequence[str]) -> Iterator[KubeconfigData]:
+    for file in filter(os.path.isfile, files):
+        with contextlib.suppress(KubeconfigError):
+            yield _read(file)
+
+
 def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
     """Copy the client certificate of the only user in `renewed` into the kubeconfig `file`.
 

@@ -8,8 +8,9 @@ import json
 import os
 import pwd
 import re
+import shlex
 import shutil
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -33,6 +34,8 @@ SERVER_KEY: Final = "server"
 """The key of a remembered location that holds the URL which was written there."""
 AS_KIND_VARIABLE: Final = "_ARGOSY_AS_KIND"
 """The `kind` executable sets this, because kind writes no other context than its own."""
+EARLIER_CONTEXT_KEY: Final = "earlier_context"
+"""The key of a remembered location that holds the context which was current before the cluster's."""
 
 log = logs.get("deploy.user_kubeconfigs")
 
@@ -81,18 +84,65 @@ def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: 
     Their locations are saved, so that renewed certificates can be written there later. Return the notes of `merge`.
     Raises KubeconfigError or OSError.
     """
-    here = {
-        name: environment[name] for name in ("HOME", "SUDO_UID", well_known.KUBECONFIG_ENV_VAR) if name in environment
-    }
-    if environment.get("KUBECONFIG"):
-        here["KUBECONFIG"] = well_known.kubeconfig_write_path(environment)
-    here[SERVER_KEY] = server
-    found = [item for item in _known(layout) if item != here][1 - MAX_REMEMBERED_LOCATIONS :]
+    here = {**_describe_location(environment), SERVER_KEY: server}
+    known = _known(layout)
+    found = [item for item in known if _without_context(item) != here][1 - MAX_REMEMBERED_LOCATIONS :]
+    current = _read_as_user(environment, kubeconfig.read_current_context)
+    if earlier := _find_earlier_context(known, environment) if current in _list_contexts(layout) else current:
+        here[EARLIER_CONTEXT_KEY] = earlier
     write_private(layout.kubeconfigs_file, json.dumps([*found, here], indent=1))
     added = build_admin_kubeconfig(layout.name, server, layout, choose_context_name(environment, layout.name))
     notes = merge(environment, added, identify(layout))
     clear_discovery_cache(environment, server)
     return notes
+
+
+def describe_earlier_context(environment: Mapping[str, str], layout: Layout) -> str:
+    """Return a note that names the context from before the cluster's, if that is current, or else "".
+
+    Removing the cluster selects no other context, as in kind, because the next command could reach production. Call
+    this before `remove_cluster_context`. Raises KubeconfigError.
+    """
+    earlier = _find_earlier_context(_known(layout), environment)
+
+    def read_if_earlier_exists(files: Sequence[str]) -> str:
+        return kubeconfig.read_current_context(files) if kubeconfig.has_context(files, earlier) else ""
+
+    if not earlier or _read_as_user(environment, read_if_earlier_exists) not in _list_contexts(layout):
+        return ""
+    command = f"kubectl config use-context {shlex.quote(earlier)}"
+    return f"kubectl has no current context now. To return to the earlier one, run `{command}`."
+
+
+def _describe_location(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables that lead to the same kubeconfigs again."""
+    names = ("HOME", "SUDO_UID", well_known.KUBECONFIG_ENV_VAR)
+    location = {name: environment[name] for name in names if name in environment}
+    if environment.get("KUBECONFIG"):
+        location["KUBECONFIG"] = well_known.kubeconfig_write_path(environment)
+    return location
+
+
+def _without_context(location: Mapping[str, str]) -> dict[str, str]:
+    return {key: value for key, value in location.items() if key != EARLIER_CONTEXT_KEY}
+
+
+def _find_earlier_context(known: Sequence[Mapping[str, str]], environment: Mapping[str, str]) -> str:
+    here = _describe_location(environment)
+    matching = (
+        item for item in reversed(known) if _without_context(item) == {**here, SERVER_KEY: item.get(SERVER_KEY)}
+    )
+    return next(matching, {}).get(EARLIER_CONTEXT_KEY, "")
+
+
+def _list_contexts(layout: Layout) -> tuple[str, str]:
+    return context_name(layout.name), kubeconfig.kind_context_name(layout.name)
+
+
+def _read_as_user(environment: Mapping[str, str], read: Callable[[Sequence[str]], str]) -> str:
+    """Return what `read` finds in the kubeconfigs of the sudo user, or else in the current user's."""
+    # `_for_each` drops empty results, and that of the sudo user is the last.
+    return _for_each(environment, lambda one: f"={read(well_known.kubeconfig_paths(one))}")[-1].removeprefix("=")
 
 
 def identify(layout: Layout) -> Identity | None:
@@ -133,8 +183,7 @@ def update_admin_certificate(layout: Layout) -> None:
 
     A kubeconfig that cannot be updated only causes a warning in the log. Raises OSError.
     """
-    names = (context_name(layout.name), kubeconfig.kind_context_name(layout.name))
-    renewed = [build_admin_kubeconfig(layout.name, "", layout, name) for name in names]
+    renewed = [build_admin_kubeconfig(layout.name, "", layout, name) for name in _list_contexts(layout)]
 
     def update(one: Mapping[str, str]) -> None:
         for config in renewed:

@@ -7,6 +7,7 @@ import stat
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -42,6 +43,22 @@ def test_stale_kubectl_discovery_cache_is_removed(tmp_path: Path, monkeypatch: p
         (cache / name / "apps").mkdir(parents=True)
     user_kubeconfigs.add_cluster_context({"HOME": str(tmp_path)}, Layout("argosy"), "https://127.0.0.1:6443")
     assert [path.name for path in cache.iterdir()] == ["127.0.0.1_6444"]
+
+
+def test_down_names_the_context_from_before_the_first_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(user_kubeconfigs, "build_admin_kubeconfig", lambda name, *_: build_kubeconfig(name))
+    layout = SimpleNamespace(name="argosy", kubeconfigs_file=str(tmp_path / "kubeconfigs.json"))
+    file = tmp_path / "config"
+    environment = {"KUBECONFIG": str(file), "HOME": str(tmp_path)}
+    file.write_text(yaml.safe_dump(build_kubeconfig("my prod")))
+    for _ in ("up", "start"):
+        user_kubeconfigs.add_cluster_context(environment, layout, "https://127.0.0.1:6443")
+    assert "`kubectl config use-context 'my prod'`" in user_kubeconfigs.describe_earlier_context(environment, layout)
+    assert len(user_kubeconfigs._known(layout)) == 1
+    merged = yaml.safe_load(file.read_text())
+    for changed in ({"current-context": "my prod"}, {"contexts": merged["contexts"][1:]}):
+        file.write_text(yaml.safe_dump(merged | changed))
+        assert not user_kubeconfigs.describe_earlier_context(environment, layout)
 
 
 @pytest.fixture
