@@ -39,6 +39,17 @@ def containerd_dir(layout: Layout, name: str) -> str:
     return f"{node_data_dir(layout, name)}/lib/containerd"
 
 
+def ensure_kubelet_dir(layout: Layout, name: str) -> str:
+    """Return the host directory that is the root directory of a node's kubelet. Raises OSError or ValueError."""
+    var = node_data_dir(layout, name)
+    directory = f"{var}/lib/kubelet"
+    # The node's /var may come from any backup, and a link in it must not lead to the host's files.
+    if os.path.realpath(directory) != f"{os.path.realpath(var)}/lib/kubelet":
+        raise ValueError(f"{directory} is a symbolic link, which a node's own directory must not be")
+    os.makedirs(directory, exist_ok=True)
+    return directory
+
+
 def etcd_data_dir(layout: Layout, name: str) -> str:
     return layout.etcd_data_dir(name)
 

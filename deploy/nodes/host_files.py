@@ -33,7 +33,7 @@ _USUAL_DIRS = {
     **dict.fromkeys((*OWN_DIRS, "/boot", "/home", "/media", "/mnt", "/opt", "/srv"), 0o755),
 }
 """The modes of the directories that every node starts with."""
-_NO_WHITEOUTS_MARKER = "whiteouts-removed"
+NO_WHITEOUTS_MARKER = "whiteouts-removed"
 
 
 def overlay_work_dir(writes_dir: str, path: str) -> str:
@@ -87,12 +87,20 @@ def _make_mount_point(upper: str, path: str) -> None:
             os.chmod(upper + walked, 0o755)  # noqa: S103  # whatever the umask
 
 
+def is_whiteout(entry: os.DirEntry[str]) -> bool:
+    """Return whether an entry of a writable layer records that the node has deleted the host's file."""
+    if entry.is_file(follow_symlinks=False):
+        return False
+    found = entry.stat(follow_symlinks=False)
+    return stat.S_ISCHR(found.st_mode) and found.st_rdev == 0
+
+
 def _remove_whiteouts(spec: Mapping[str, Any], writes_dir: str) -> None:
     """Remove the records of the host's files that the node deleted while all of its root was an overlay.
 
     Outside an overlay, they would appear as devices, and keep the node from creating those files again.
     """
-    marker = f"{writes_dir}/{_NO_WHITEOUTS_MARKER}"
+    marker = f"{writes_dir}/{NO_WHITEOUTS_MARKER}"
     if os.path.lexists(marker):
         return
     pending = [("/", f"{writes_dir}/upper"), *list_disk_layers(writes_dir).items()]
@@ -104,10 +112,8 @@ def _remove_whiteouts(spec: Mapping[str, Any], writes_dir: str) -> None:
             for entry in entries:
                 if entry.is_dir(follow_symlinks=False):
                     pending.append((os.path.join(path, entry.name), entry.path))
-                elif not entry.is_file(follow_symlinks=False):
-                    found = entry.stat(follow_symlinks=False)
-                    if stat.S_ISCHR(found.st_mode) and found.st_rdev == 0:
-                        os.unlink(entry.path)
+                elif is_whiteout(entry):
+                    os.unlink(entry.path)
     with contextlib.suppress(OSError):  # On a full disk, the next boot looks again.
         os.mknod(marker, 0o600)
 

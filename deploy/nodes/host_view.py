@@ -88,14 +88,23 @@ def _list_hidden(shown: Sequence[str]) -> list[str]:
         for path in glob.glob(f"{glob.escape(os.path.realpath(parent))}/*", include_hidden=True)
         if not _SYSTEM_SUBDIRS.fullmatch(os.path.basename(path)) and not os.path.islink(path)
     ]
+    found = _resolve_without_system_dirs([*others, *list_homes()])
+    return _outermost(path for path in found if is_within(path, shown))
+
+
+def list_homes() -> list[str]:
+    """Return the resolved home directories of the host's people, which no node sees."""
     people = [user.pw_dir for user in pwd.getpwall() if user.pw_uid == 0 or user.pw_uid >= FIRST_PERSON_UID]
     # Accounts from a directory service are not listed, so ask for the ones that started this cluster.
     own = [os.path.expanduser(f"~{name}") for name in ("", os.environ.get("SUDO_USER", ""))]
-    found = {os.path.realpath(path) for path in (*others, *people, *own) if os.path.isdir(path)}
+    return _resolve_without_system_dirs(["/home", "/root", *people, *own])
+
+
+def _resolve_without_system_dirs(paths: Iterable[str]) -> list[str]:
+    """Return the directories among these paths, resolved, apart from those that contain a system directory."""
+    found = {os.path.realpath(path) for path in paths if os.path.isdir(path)}
     system = [os.path.realpath(path) for path in (*SYSTEM_DIRS, *programs.SYSTEM_PATH.split(":"))]
-    return _outermost(
-        path for path in found if is_within(path, shown) and not any(is_within(each, [path]) for each in system)
-    )
+    return [path for path in found if not any(is_within(each, [path]) for each in system)]
 
 
 def _list_python_paths() -> Iterator[str]:

@@ -40,7 +40,7 @@ from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.images.store import entries, users
 from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
-from argosy.deploy.nodes import containerd, disks, host_view, image_links, loop_devices, runtime_wrappers
+from argosy.deploy.nodes import containerd, disks, former_view, host_view, image_links, loop_devices, runtime_wrappers
 from argosy.deploy.nodes.host_files import OWN_DIRS
 from argosy.deploy.nodes.units import files as unit_files
 from argosy.deploy.spec import log_directory, node_stop, replaced_components
@@ -438,6 +438,11 @@ def start_node(
             folders += cgroups.create_bpf_cgroup(group)
     except (OSError, netns.CommandError) as error:
         raise BootError(f"{node.name}: cannot prepare its disk, cgroup or fault controls: {error}") from None
+    if former_view.has_former_view(config):
+        try:
+            former_view.ensure_recorded(layout, node.name)
+        except (OSError, ValueError) as error:
+            raise BootError(f"{node.name}: cannot record which of the host's files it saw: {error}") from None
     spec_file = layout.node_boot_spec_file(node.name)
     spec = json.dumps(build_boot_spec(layout, config, topology, node, folders), indent=1)
     write_private(spec_file, spec)  # it holds registry passwords

@@ -234,6 +234,8 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Reporter,
             if problem := await decryption.find_problem(api):  # The next steps may time out because of it.
                 progress.say(f"Warning: {problem}")
             await bring_up.ensure_builtin_objects(api, layout, config)
+        running = [node.name for node in config.nodes if node.should_run]
+        await copy_former_host_files(api, layout, config, running, progress, ready_s)
         if names:
             what = f"{len(names)} nodes are" if len(names) > 1 else f"node {names[0]} is"
             with progress.step(f"{what} {target_node_state(config)}", to="start the nodes"):
@@ -241,7 +243,6 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Reporter,
             if config.has_control_plane:
                 await bring_up.ensure_node_labels(api, config)
             await wait_pods(api, layout, names, progress)
-            await _warn_of_former_host_files(api, layout, config, progress)
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready", to="start the hollow nodes"):
                 await bring_up.wait_hollow_nodes(api, config.hollow_nodes, max(HOLLOW_NODES_TIMEOUT_S, ready_s))
@@ -254,15 +255,19 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Reporter,
         await api.close()
 
 
-async def _warn_of_former_host_files(api: Client, layout: Layout, config: ClusterConfig, progress: Reporter) -> None:
-    from argosy._kube.versions.releases import parse_release
+async def copy_former_host_files(
+    api: Client, layout: Layout, config: ClusterConfig, names: Sequence[str], progress: Reporter, ready_s: float
+) -> None:
+    """Give these nodes the host's files that their volumes saw before 0.9.0. Raises StartupTimeoutError or OSError.
 
-    if config.is_on_lan and parse_release(config.created_by) < (0, 9):
-        from argosy.deploy.lifecycle import cluster_nodes
-        from argosy.deploy.lifecycle.host_access import former_host_files
+    Call this before waiting until they are Ready, because the pod of a CNI plugin may have such a volume.
+    """
+    from argosy.deploy.nodes import former_view
 
-        for warning in await former_host_files.find_warnings(api, cluster_nodes.node_pids(layout)):
-            progress.say(f"Warning: {warning}", is_problem=True)
+    if former_view.has_former_view(config):
+        from argosy.deploy.startup.former_host_files import migration
+
+        await migration.migrate_nodes(api, layout, names, progress, ready_s)
 
 
 def target_node_state(config: ClusterConfig) -> str:

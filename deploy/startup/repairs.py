@@ -77,11 +77,13 @@ def accept_lost_volumes(layout: Layout, paths: Sequence[str], required: Sequence
     from argosy.deploy.lifecycle.backup import volume_losses
     from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.spec.cluster import require_config
+    from argosy.deploy.startup.former_host_files import migration
 
     if not any(volume_losses.may_hold_volumes(layout, path) for path in paths):
         return
     with transitions.begin_change(layout):
-        accepted = list(volume_losses.accept_losses(layout, require_config(layout), paths))
+        accepted = list(migration.accept_losses(layout, paths))
+        accepted += volume_losses.accept_losses(layout, require_config(layout), paths)
     for name in dict.fromkeys(name for _, name in accepted):
         progress.note(f"{name} is now used without its lost data.")
     if unused := sorted({*required} - {path for path, _ in accepted}):

@@ -32,7 +32,7 @@ class HostPathVolume:
             raise context.error(f"hostPath {path!r} must be absolute, without '..'", final=True)
         if type_ not in ("", *_CHECKS, *_CREATED):
             raise context.error(f"hostPath type {type_!r} is not supported", final=True)
-        await context.check_not_lost(lost_volumes.find_inline_data(context.pod, context.volume))
+        await context.check_not_lost(lost_volumes.find_inline_data(context.pod, context.volume), path)
         complaint = await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, ensure_host_path, path, type_)
         if complaint:
             raise context.error(complaint)

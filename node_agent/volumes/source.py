@@ -82,9 +82,9 @@ class VolumeContext:
         """Return a VolumeError for this volume, for the caller to raise. Set `final` if retrying cannot help."""
         return VolumeError(self.name, message, final=final)
 
-    async def check_not_lost(self, data: LocalData | None) -> None:
-        """Raise VolumeError if this data is lost and nobody has accepted that. Raises OSError or ValueError too."""
-        if self.losses is not None and (problem := await self.losses.find_problem(data)):
+    async def check_not_lost(self, data: LocalData | None, path: str = "") -> None:
+        """Raise VolumeError if the pod must wait, as `LossCheck` decides. Raises OSError or ValueError too."""
+        if self.losses is not None and (problem := await self.losses.find_problem(data, path)):
             raise self.error(problem)
 
     async def set_up_via_csi(self, claim: JsonObject | None, volume: JsonObject | None) -> str:

@@ -59,7 +59,7 @@ SOAK_GROUPS = (
     SoakGroup("operators", ("tests/e2e/operators",)),
     SoakGroup("container", ("tests/e2e/container",)),
     SoakGroup("advice", ("tests/e2e/workloads/test_why_advice.py",), parts=3),
-    SoakGroup("releases", ("tests/e2e/test_releases.py",)),
+    SoakGroup("releases", ("tests/e2e/test_releases.py", *_cluster_tests("former_host_files"))),
     SoakGroup("e2e", ("tests/e2e",)),
     # Odd seeds of the reconfiguration test take longer, and an odd number of parts spreads them evenly.
     SoakGroup("etcd", ("tests/unit/etcd", "tests/conformance"), parts=7),

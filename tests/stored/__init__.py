@@ -26,6 +26,8 @@ INVENTORY = Path(__file__).with_name("inventory-10.tar.xz")
 """The directory `inventory` of the stopped cluster that the fixture `config` of `test_losses.py` writes."""
 LOST_VOLUMES = Path(__file__).with_name("lost-volumes-12.tar.xz")
 """A node's `lost-volumes.json` after a restore without disks, and after the loss of `/mnt/accepted` was accepted."""
+UNCOPIED_VOLUMES = Path(__file__).with_name("uncopied-volumes-13.tar.xz")
+"""A node's `uncopied-volumes.json` after `/srv/data` got the host's files, and `/srv/large` did not fit."""
 EXTERNAL_ETCD_BACKUP = Path(__file__).with_name("external-etcd-2.tar.xz")
 """A backup whose `store.db` is empty, with a snapshot of the external etcd that holds its objects."""
 

@@ -111,7 +111,7 @@ def find_inline_data(pod: JsonObject, volume: JsonObject) -> LocalData | None:
     DaemonSets and static pods set nodes up, such as their network, so only what they keep in /tmp counts.
     """
     source = volume.get("hostPath")
-    is_of_node = meta.is_static(pod) or (meta.controller_of(pod) or {}).get("kind") in ("DaemonSet", "Node")
+    is_of_node = sets_node_up(pod)
     if not source or not _holds_files(source) or _NODE_PATHS.fullmatch(str(PurePosixPath(source["path"]))):
         return None
     needs_directory = source.get("type") == "Directory"
@@ -119,6 +119,11 @@ def find_inline_data(pod: JsonObject, volume: JsonObject) -> LocalData | None:
         source["path"], _created_s(pod), is_inline=True, is_of_node=is_of_node, needs_directory=needs_directory
     )
     return found if found.is_scratch or not is_of_node else None
+
+
+def sets_node_up(pod: JsonObject) -> bool:
+    """Return whether a pod is a DaemonSet's or a static one."""
+    return meta.is_static(pod) or (meta.controller_of(pod) or {}).get("kind") in ("DaemonSet", "Node")
 
 
 def encode_rules(rules: Iterable[Rule]) -> bytes:

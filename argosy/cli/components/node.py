@@ -331,7 +331,9 @@ def _wait_ready(layout: Layout, node: str) -> None:
     from argosy.deploy.startup import processes
 
     async def wait(api: Client) -> None:
-        await node_boots.wait_for_nodes_ready(api, layout, require_config(layout), [node], READY_TIMEOUT_S)
+        config = require_config(layout)
+        await processes.copy_former_host_files(api, layout, config, [node], Progress(), READY_TIMEOUT_S)
+        await node_boots.wait_for_nodes_ready(api, layout, config, [node], READY_TIMEOUT_S)
         await processes.wait_pods(api, layout, [node], Progress())
 
     with Progress().step(f"node {node} is {_target_state(layout)}", to=f"start node {node}"):

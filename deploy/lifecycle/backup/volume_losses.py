@@ -19,6 +19,7 @@ from argosy._kube.scheduling import lost_volumes, volume_binding
 from argosy._kube.scheduling.lost_volumes import Fate, LocalData, Rule
 from argosy._sdk.client import Client
 from argosy.deploy.lifecycle import bring_up, cluster_nodes, node_commands
+from argosy.deploy.nodes import disks
 from argosy.deploy.nodes.disk_ownership import IMAGE_SUFFIX
 from argosy.deploy.nodes.node import KUBELET_ROOT_DIR
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -102,11 +103,7 @@ def find_lost(layout: Layout, config: ClusterConfig, volumes: Sequence[NodeVolum
 
 def add_rules(layout: Layout, node: str, rules: Sequence[Rule]) -> None:
     """Append rules to those of a node. Raises OSError or ValueError."""
-    directory = layout.node_dir(node) + KUBELET_ROOT_DIR
-    # The node's /var may come from any backup, and a link in it must not lead to the host's files.
-    if os.path.realpath(directory) != os.path.realpath(f"{layout.node_dir(node)}/var") + "/lib/kubelet":
-        raise ValueError(f"{directory} is a symbolic link, which a node's own directory must not be")
-    os.makedirs(directory, exist_ok=True)
+    directory = disks.ensure_kubelet_dir(layout, node)
     try:
         earlier = lost_volumes.read_rules(directory)
     except ValueError:  # Nobody can repair the file in a backup, and it may have said that anything is lost.
@@ -127,11 +124,10 @@ def accept_losses(layout: Layout, config: ClusterConfig, paths: Sequence[str]) -
     path on the host. Nothing is deleted. Raises ApiError, NodeError, OSError or ValueError.
     """
     for node, item in find_lost(layout, config, read_volumes(layout, config)):
-        places = [Path(layout.node_dir(node) + item.data.path)]
+        places = [layout.node_dir(node) + item.data.path]
         if storage.is_shared_local_path(item.owner):
-            places.append(Path(layout.shared_volumes_dir, os.path.basename(item.data.path)))
-        matching = [path for path in paths if any(each.is_relative_to(_resolve(layout, path)) for each in places)]
-        if not matching:
+            places.append(os.path.join(layout.shared_volumes_dir, os.path.basename(item.data.path)))
+        if not (matching := find_matching(layout, paths, *places)):
             continue
         if item.data.needs_directory:
             # The mode is the provisioner's, which lets any user of a container write.
@@ -139,6 +135,11 @@ def accept_losses(layout: Layout, config: ClusterConfig, paths: Sequence[str]) -
         if not item.data.is_provisioned:
             add_rules(layout, node, [Rule(item.data.path, RealClock().now(), Fate.ACCEPTED)])
         yield from ((path, f"{item.name} on {node}") for path in matching)
+
+
+def find_matching(layout: Layout, paths: Sequence[str], *places: str) -> list[str]:
+    """Return those of the paths from `--accept-loss` that cover a volume, which has these paths on the host."""
+    return [path for path in paths if any(Path(each).is_relative_to(_resolve(layout, path)) for each in places)]
 
 
 def _resolve(layout: Layout, path: str) -> Path:
