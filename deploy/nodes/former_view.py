@@ -34,7 +34,9 @@ def ensure_recorded(layout: Layout, node: str) -> None:
     if os.path.isdir(f"{writes_dir}/upper"):
         write_record(layout, node, _read_layers(writes_dir))
     os.makedirs(writes_dir, mode=0o700, exist_ok=True)
-    atomic_file.write(marker, b"", 0o600)  # It comes last, so that an interrupted attempt is repeated.
+    atomic_file.write(marker, b"", 0o600)  # It follows the record, so that an interrupted attempt is repeated.
+    # 0.9.0 left the whiteouts in hidden directories, so the boot must look again.
+    atomic_file.remove(f"{writes_dir}/{host_files.NO_WHITEOUTS_MARKER}")
 
 
 def write_record(layout: Layout, node: str, record: Record) -> None:

@@ -98,7 +98,8 @@ def is_whiteout(entry: os.DirEntry[str]) -> bool:
 def _remove_whiteouts(spec: Mapping[str, Any], writes_dir: str) -> None:
     """Remove the records of the host's files that the node deleted while all of its root was an overlay.
 
-    Outside an overlay, they would appear as devices, and keep the node from creating those files again.
+    Outside an overlay, they would appear as devices, and keep the node from creating those files again. In
+    a hidden directory, they would be listed as files that cannot be opened.
     """
     marker = f"{writes_dir}/{NO_WHITEOUTS_MARKER}"
     if os.path.lexists(marker):
@@ -106,13 +107,14 @@ def _remove_whiteouts(spec: Mapping[str, Any], writes_dir: str) -> None:
     pending = [("/", f"{writes_dir}/upper"), *list_disk_layers(writes_dir).items()]
     while pending:
         path, directory = pending.pop()
-        if is_within(path, spec["system_dirs"]):
+        is_shown = _is_shown(spec, path)
+        if is_shown and not any(is_within(hidden, [path]) for hidden in spec["hidden_dirs"]):
             continue
         with os.scandir(directory) as entries:
             for entry in entries:
                 if entry.is_dir(follow_symlinks=False):
                     pending.append((os.path.join(path, entry.name), entry.path))
-                elif is_whiteout(entry):
+                elif not is_shown and is_whiteout(entry):
                     os.unlink(entry.path)
     with contextlib.suppress(OSError):  # On a full disk, the next boot looks again.
         os.mknod(marker, 0o600)

@@ -30,7 +30,7 @@ async def migrate_nodes(api: Client, layout: Layout, names: Sequence[str], progr
     async def find_pid(node: str) -> int | None:
         return cluster_nodes.running_pids(layout).get(node)
 
-    objects = None
+    objects: volumes.Objects | None = None
     for node in names:
         # The record is written just before the boot.
         pid = await bring_up.retry_until_done(partial(find_pid, node), f"node {node} does not boot", wait_s)

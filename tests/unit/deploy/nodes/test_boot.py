@@ -12,7 +12,7 @@ import pytest
 
 from argosy.deploy.machine import preflight
 from argosy.deploy.machine.checks.disk import file_system_type
-from argosy.deploy.nodes import mount_leftovers, node
+from argosy.deploy.nodes import host_files, mount_leftovers, node
 from argosy.deploy.nodes.boot import MountPointRecorder, list_private_var_dirs, remove_stale_files, resolve_in_root
 from argosy.deploy.spec.cluster import ClusterConfig, Mount, NodeConfig
 from argosy.deploy.spec.layout import Layout
@@ -252,3 +252,12 @@ def test_truncated_checkpoint_does_not_prevent_the_next_boot(tmp_path: Path) -> 
     note.write_text('["/etc/hosts", "/etc/hostn')
     remove_stale_files(str(tmp_path), str(note), ["/etc/hosts"])
     assert note.read_text() == '["/etc/hosts"]'
+
+
+@pytest.mark.root
+def test_whiteouts_go_from_hidden_directories_and_stay_in_shown_ones(tmp_path: Path) -> None:
+    for name in ("usr/bin", "usr/src/app"):
+        (tmp_path / "upper" / name).mkdir(parents=True)
+        os.mknod(tmp_path / "upper" / name / "deleted", stat.S_IFCHR, 0)
+    host_files._remove_whiteouts({"system_dirs": ["/usr"], "hidden_dirs": ["/usr/src"]}, str(tmp_path))
+    assert list(tmp_path.rglob("deleted")) == [tmp_path / "upper/usr/bin/deleted"]
