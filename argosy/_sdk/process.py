@@ -22,7 +22,7 @@ from argosy._wire.streaming import remotecommand
 from argosy._wire.streaming.remotecommand import CLOSE_CHANNEL, ERROR_CHANNEL, RESIZE_CHANNEL, STDERR, STDIN, STDOUT
 
 MAX_QUEUED_FRAMES: Final = 16
-FRAME_BYTES: Final = 64 << 10
+FRAME_BYTES: Final = 256 << 10
 MAX_UNREAD_BYTES: Final = 16 << 20
 """How much output is read ahead, so that a command which echoes its input goes on while the caller only writes."""
 LINGER_S: Final = 3.0
@@ -212,6 +212,10 @@ class Process:
             return
         self._has_sent_since_reading = True
         self._sent_at_s = asyncio.get_running_loop().time()
+        if not self._queue.full():  # Two tasks for each frame would cost more than its bytes.
+            self._queue.put_nowait(frame)
+            await asyncio.sleep(0)
+            return
         putting = asyncio.ensure_future(self._queue.put(frame))
         ended = asyncio.ensure_future(self._ended.wait())
         try:

@@ -9,6 +9,7 @@ from argosy._kube.objects import conditions, meta, times
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.jobs.results import Disruption
 from argosy._sdk.pod_logs import containers
+from argosy._sdk.watch import is_finished
 
 _BY_POD_REASON: Final = {
     "Preempting": Disruption.PREEMPTED,
@@ -47,7 +48,9 @@ def find_disruption(pod: JsonObject, ended: JsonObject) -> tuple[Disruption, str
     if target.get("status") == "True" and (
         is_in_time or not _has_ended_before(ended, target.get("lastTransitionTime"))
     ):
-        default = Disruption.NODE_LOST if is_node_lost(pod) else Disruption.EVICTED
+        # A pod that was not ready shows no loss of its node. But only a lost node's kubelet fails to stop it.
+        is_stuck = target.get("reason") == "DeletionByTaintManager" and not is_finished(pod)
+        default = Disruption.NODE_LOST if is_stuck or is_node_lost(pod) else Disruption.EVICTED
         return _BY_CONDITION_REASON.get(target.get("reason", ""), default), target.get("message", "")
     if reason == "Evicted" and not any(map(containers.list_runs, containers.list_statuses(pod))):
         return Disruption.REJECTED, message  # A pod that had run has exceeded its own storage limit.

@@ -64,8 +64,8 @@ class Transfers:
     """Has a task for each pod of a Job that has files. Its owner must call `stop` and then `discard`."""
 
     def __init__(self, pods: Pods, files: Files, main_container: str) -> None:
-        self.copying: set[str] = set()
-        """The UIDs of the pods whose files are on their way."""
+        self.copying: dict[str, str | None] = {}
+        """The UIDs of the pods whose files are on their way, with the error if they have been blocked for long."""
         self.failure: Failure | None = None
         self._pods, self._files, self._main = pods, files, main_container
         self._tasks: dict[str, asyncio.Future[None]] = {}
@@ -79,7 +79,7 @@ class Transfers:
 
     async def finish(self) -> None:
         """Wait briefly for the files of the pods that the Job's end is deleting."""
-        if tasks := [task for uid, task in self._tasks.items() if uid in self.copying]:
+        if tasks := [task for uid, task in self._tasks.items() if self.copying.get(uid, "") is None]:
             await asyncio.wait(tasks, timeout=SILENCE_S)
 
     async def stop(self) -> None:
@@ -145,11 +145,11 @@ class Transfers:
         while not ("running" in roles.find_state(pod.pod, helper) and is_due()):
             await pod.wait_for_change()
             check_helper()
-        self.copying.add(meta.uid(pod.pod))
+        self.copying[meta.uid(pod.pod)] = None
         try:
             await background.run_with_helper(work(pod), raise_when_gone())
         finally:
-            self.copying.discard(meta.uid(pod.pod))
+            del self.copying[meta.uid(pod.pod)]
 
     async def _upload(self, pod: PodState) -> None:
         async def send() -> str:
@@ -210,19 +210,23 @@ class Transfers:
         await asyncio.sleep(SILENCE_S)  # After this, the pod counts as waiting, which has a limit.
 
     async def _retry[T](self, pod: PodState, step: Callable[[], Awaitable[T]]) -> T:
-        """Repeat a step through outages. A lost node has the run's own limit, because the Job may replace the pod."""
-        client = self._pods.client
+        """Repeat a step through outages. A long one has the run's own limit, because the Job may replace the pod."""
+        client, uid = self._pods.client, meta.uid(pod.pod)
         outage, backoff = retries.Outage(client.patience_s), retries.Backoff(MAX_DELAY_S, MAX_DELAY_S / 8)
         while True:
             try:
-                return await step()
+                result = await step()
             except errors.ApiError as error:
-                if disruptions.is_node_lost(pod.pod):
-                    outage.end()
                 # A starting kubelet denies that it has a container, and the status may lag behind a helper's exit.
                 now_s, is_denied = asyncio.get_running_loop().time(), error.code in (400, 404)
-                if client.is_closed() or not outage.may_retry(error, now_s, is_temporary=is_denied):
+                may_retry = outage.may_retry(error, now_s, is_temporary=is_denied)
+                if client.is_closed() or not (may_retry or retries.is_outage(error)):
                     raise
+                if not may_retry:
+                    self.copying[uid] = error.message
+            else:
+                self.copying[uid] = None
+                return result
             await asyncio.sleep(backoff.next_delay_s())
 
     def _exec(self, pod: PodState, helper: str, script: str, *arguments: str, stdin: bool = False) -> Process:

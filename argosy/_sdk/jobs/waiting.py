@@ -4,7 +4,7 @@ Kubernetes retries most things forever and never fails a Job for them. So every 
 wait with a reason, and `limits.py` gives each wait a deadline. A state that no rule knows is a wait too.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Final
@@ -70,15 +70,20 @@ class Standing:
     waits: list[Wait]
 
 
-def assess(job: JsonObject, pods: Sequence[JsonObject], main_container: str, copying: Collection[str]) -> Standing:
-    """Return the state of an unfinished Job. `copying` has the UIDs of the pods whose files are on their way."""
+def assess(
+    job: JsonObject, pods: Sequence[JsonObject], main_container: str, copying: Mapping[str, str | None]
+) -> Standing:
+    """Return the state of an unfinished Job.
+
+    `copying` has the UIDs of the pods whose files are on their way, each with the error that blocks them, if any.
+    """
     active = [pod for pod in pods if not is_finished(pod) and not meta.is_deleting(pod)]
     if not active:
         is_elsewhere = meta.spec(job).get("managedBy", _JOB_CONTROLLER) != _JOB_CONTROLLER
         if is_elsewhere and meta.status(job).get("active"):
             return Standing(True, [])
         return Standing(False, [_assess_without_pods(job, pods, is_elsewhere=is_elsewhere)])
-    found = [_assess_pod(pod, main_container, is_copying=meta.uid(pod) in copying) for pod in active]
+    found = [_assess_pod(pod, main_container, copying) for pod in active]
     waits = [wait for wait in found if wait is not None]
     if main_container and (outcome := _find_main_outcome(job, pods, active, main_container, copying)):
         waits = [replace(wait, outcome=outcome, allowance_s=SIDECAR_SETTLE_S) for wait in waits[:1]] + waits[1:]
@@ -113,7 +118,7 @@ def _assess_without_pods(job: JsonObject, pods: Sequence[JsonObject], *, is_else
     return Wait(job, WaitKind.STARTING, cause, grace_s + backoff_s)
 
 
-def _assess_pod(pod: JsonObject, main_container: str, *, is_copying: bool) -> Wait | None:
+def _assess_pod(pod: JsonObject, main_container: str, copying: Mapping[str, str | None]) -> Wait | None:
     """Return what an active pod waits for, or None if it runs."""
     name, spec = meta.name(pod), meta.spec(pod)
     if gates := spec.get("schedulingGates"):
@@ -129,7 +134,9 @@ def _assess_pod(pod: JsonObject, main_container: str, *, is_copying: bool) -> Wa
     if status := containers.find_waiting_for(pod, ERROR_REASONS):
         return Wait(pod, WaitKind.FAILING, describe_waiting(pod, status))
     programs = roles.list_programs(pod, main_container)
-    if is_copying or any("running" in roles.find_state(pod, each) for each in programs):
+    if problem := copying.get(meta.uid(pod)):
+        return Wait(pod, WaitKind.STALLED, Cause(name, "", "TransferBlocked", problem))
+    if meta.uid(pod) in copying or any("running" in roles.find_state(pod, each) for each in programs):
         return None
     if roles.has_main_ended(pod, main_container):
         running = [each["name"] for each in containers.list_statuses(pod) if "running" in (each.get("state") or {})]

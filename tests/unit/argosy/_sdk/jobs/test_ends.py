@@ -118,7 +118,7 @@ def test_every_state_runs_or_waits_and_only_a_program_counts_as_running() -> Non
         for number, pod in enumerate(pods):
             pod["spec"] |= spec | {"restartPolicy": rng.choice(["Never", "OnFailure"])}
             pod["metadata"] |= {"name": f"p{number}", "uid": str(number)}
-        standing = waiting.assess(job, pods, main, ())
+        standing = waiting.assess(job, pods, main, {})
         assert standing.is_running or standing.waits
         assert all(each.cause.reason for each in standing.waits)
         assert not standing.is_running or any(runs_a_program(pod, main) for pod in pods)
@@ -214,6 +214,8 @@ def failed_pod(name: str, code: int = 137, index: int | None = None, **status: o
     annotations = {} if index is None else {"batch.kubernetes.io/job-completion-index": str(index)}
     statuses = [{"name": "main", "state": exited(code, finishedAt=timestamp(10)[:19] + "Z")}]
     return {
+        "apiVersion": "v1",
+        "kind": "Pod",
         "metadata": {"name": name, "namespace": "default", "annotations": annotations},
         "spec": {"restartPolicy": "Never", "containers": [{"name": "main"}]},
         "status": {"phase": "Failed" if code else "Succeeded", "containerStatuses": statuses, **status},
@@ -236,6 +238,7 @@ def disrupted(reason: str, at_s: int = 5, *others: dict) -> dict:
         (disrupted("PreemptionByScheduler"), Disruption.PREEMPTED),
         (disrupted("DeletionByPodGC") | {"containerStatuses": []}, Disruption.NODE_LOST),
         (disrupted("DeletionByTaintManager"), Disruption.EVICTED),
+        (disrupted("DeletionByTaintManager") | {"phase": "Running"}, Disruption.NODE_LOST),
         (disrupted("DeletionByTaintManager", 5, *LOST_NODE), Disruption.NODE_LOST),
         ({"containerStatuses": [{"name": "main", "state": exited(255, reason="Unknown")}]}, Disruption.NODE_LOST),
         ({"reason": "OutOfcpu", "containerStatuses": []}, Disruption.REJECTED),
@@ -268,3 +271,17 @@ def test_a_deleted_pod_is_a_disruption_unless_the_job_has_deleted_it() -> None:
 def test_the_pod_that_has_failed_the_job_is_blamed_and_not_a_later_one(status: dict) -> None:
     job = {"spec": {"completions": 2}, "status": status}
     assert failures.find_cause(job, [failed_pod("a", 42, 0), failed_pod("b", 1, 1)], "").exit_code == 42
+
+
+@scene(fake_cluster)
+async def test_files_that_cannot_reach_a_pod_are_a_wait_with_a_limit(cluster: FakeCluster, *, monkeypatch) -> None:
+    async def fail(*_: object, **_options: object) -> None:
+        raise errors.internal("no route to the node")
+
+    monkeypatch.setattr("argosy._sdk.file_copy.commands.run", fail)
+    running = await launch(cluster, inputs={"/in.py": __file__}, **LIMITS)
+    add_pod(cluster, "p", initContainers=[{"name": "argosy-inputs"}])
+    statuses = [{"name": "argosy-inputs", "state": RUNNING}]
+    cluster.api.change("pods", "default/p", {"status": {"initContainerStatuses": statuses}})
+    with pytest.raises(JobFailed, match=r"TransferBlocked: .*no route"):
+        await running
