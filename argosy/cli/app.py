@@ -57,6 +57,7 @@ COMMANDS: Final = {
     "envtest-assets": "machines",
     "kind-shim": "machines",
     "check": "faults",
+    "judge": "faults",
     "chaos": "faults",
     "explore": "faults",
     "simulate": "simulation",

@@ -15,7 +15,7 @@ COMMAND_HEADINGS: Final = {
     "Clusters": "up stop start down upgrade clusters backup restore template",
     "Cluster components": "node addons store image",
     "Troubleshooting": "status why logs dashboard export",
-    "Testing": "check chaos explore simulate record recording envtest-assets kind-shim",
+    "Testing": "check judge chaos explore simulate record recording envtest-assets kind-shim",
     "Operators": "operator",
     "Multi-machine clusters and host access": "server join token service container",
     "Setup and help": "setup doctor examples version help",

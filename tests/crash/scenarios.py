@@ -49,7 +49,7 @@ READ_ONLY = {
     "addons list", "chaos status", "clusters", "doctor", "export logs", "image list", "logs", "node list",
     "recording show", "service url", "status", "store get", "store keys", "store members", "store watch",
     "token list", "dashboard", "why",
-    "help", "version", "container health", "container kubeconfig", "container recording",
+    "help", "version", "judge", "container health", "container kubeconfig", "container recording",
     "container secret-values", "image cache list", "image store list", "template list",
 }  # fmt: skip
 """The commands that change no cluster."""

@@ -35,6 +35,7 @@ PRODUCERS = {
     "image store list .entries": "deploy.images.store.entries:EntryStatus",
     "image list": "cli.components.image:list_images",
     "image list .nodes.images": "deploy.images.node_images:NodeImage",
+    "judge": "_faults.report.text:format_json _faults.check.result:CheckResult",
     "service url": "deploy.lifecycle.host_access.service_urls:ServiceUrl",
     "simulate": "_faults.simulation.report.json_output:render_json",
     "simulate .variants": "_faults.simulation.result:Variant",

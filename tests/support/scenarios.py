@@ -3,8 +3,9 @@
 from collections.abc import Sequence
 
 from argosy._diagnosis.pod_facts import PodFacts
-from argosy._faults.check.causes.explain import find_causes
+from argosy._faults.check.judging.keys import sort_causes
 from argosy._faults.check.planning import SCENARIOS
+from argosy._faults.engine.causes.explain import find_causes
 from argosy._faults.engine.evidence import (
     Cause,
     Dependency,
@@ -16,7 +17,7 @@ from argosy._faults.engine.evidence import (
     Symptom,
 )
 from argosy._kube.objects.meta import copy
-from tests.unit.argosy._faults.engine.builders import OUTAGES, request
+from tests.unit.argosy._faults.engine.builders import describe, request
 
 API, DB = "deployment/api", "statefulset/db"
 GET = "GET ingress/shop/products"
@@ -98,7 +99,6 @@ class Scenario:
             "fault_s": 100.0,
             "healed_s": 130.0,
             "ended_s": 160.0,
-            "outage": OUTAGES.get(self.kind),
             "lost_nodes": ["node-1"] if self.kind in ("drain", "node-loss", "zone-loss") else [],
             "endpoint_delay_s": 2.0,
             "requests": sorted(self.requests, key=lambda each: each.sent_s),
@@ -108,11 +108,13 @@ class Scenario:
             "nodes": nodes,
             "facts": self.facts,
         }
-        return Evidence(self.kind, SCENARIOS[self.kind].category, "db", "shop", **{**known, **self.fields, **fields})
+        return describe(self.kind, "shop", **{**known, **self.fields, **fields})
 
     def explain(
         self, symptom: Symptom = Symptom.LOST_REQUESTS, pods: Sequence[PodTimeline] = (), **fields
     ) -> list[Cause]:
         evidence = self.build(**fields)
         failed = [each for each in evidence.requests if each.error]
-        return find_causes(evidence, Failure(symptom, "", failed, [pod.name for pod in pods]))
+        failure = Failure(symptom, "", failed, [pod.name for pod in pods])
+        found = SCENARIOS[self.kind].scenario.explain(evidence, failure, find_causes(evidence, failure))
+        return [each for own in sort_causes(SCENARIOS[self.kind], evidence, failure, found).values() for each in own]

@@ -117,6 +117,10 @@ class Request:
     via: Via = Via.PROXY
     content_type: str = ""
     location: str = ""
+    is_command: bool = False
+    """Whether it is one run of a `--traffic` command, which stands for many requests of which nothing is known."""
+    output: str = ""
+    """The end of that command's output, if it failed."""
 
     @classmethod
     def from_sample(cls, name: str, sample: ProbeSample, via: Via = Via.PROXY) -> Request:

@@ -1,115 +1,154 @@
-"""Takes a check through its course: the installation, the baseline and the scenarios."""
+"""Takes a check through its course: the installation, the baseline and the scenarios.
+
+This is the last place that sees all options. Each part gets only the values that it needs.
+"""
 
 import asyncio
 import contextlib
 import functools
-from dataclasses import replace
-from typing import Final
+from dataclasses import dataclass, replace
 
 from argosy._base.tasks import background
-from argosy._diagnosis.why.rules.phrases import pluralize
-from argosy._faults.check.attempts import Attempts
-from argosy._faults.check.baseline import Unhealthy, run_baseline
-from argosy._faults.check.opening import open_bench
-from argosy._faults.check.options import CheckOptions
-from argosy._faults.check.parallel.capacity import choose_jobs, read_free_bytes
-from argosy._faults.check.parallel.copies import Copies
-from argosy._faults.check.planning import plan_stages
-from argosy._faults.check.reach import doubt_idle_dependencies
-from argosy._faults.check.records import Record
-from argosy._faults.check.result import CheckResult
-from argosy._faults.check.risks.inspection import inspect_objects
-from argosy._faults.check.risks.rendered import find_rendered_risks
-from argosy._faults.check.stages import run_stages
-from argosy._faults.check.temporary.installation import Installed, NoPods, explain_error, install_on_temporary_cluster
-from argosy._faults.check.temporary.setup import fill_requests, validate_setup
-from argosy._faults.engine.application.observer import read_cpu_times
-from argosy._faults.engine.bench import Bench
-from argosy._faults.engine.evidence import Cause
+from argosy._faults.check.judging.acceptance import Policy
+from argosy._faults.check.learning.baseline import Unhealthy, Wishes, run_baseline
+from argosy._faults.check.logbook import Logbook
+from argosy._faults.check.options import CheckOptions, build_replay_command
+from argosy._faults.check.options.handed_over import fill_requests, validate_setup
+from argosy._faults.check.planning import list_applicable, plan_stages
+from argosy._faults.check.running.attempts import Attempts, Shared
+from argosy._faults.check.running.capacity import count_clusters, read_free_bytes
+from argosy._faults.check.running.copies import Copies, Opener
+from argosy._faults.check.running.opening import open_bench
+from argosy._faults.check.running.stages import Orders, Runner
+from argosy._faults.check.running.versions import add_version, complete_topology
+from argosy._faults.check.temporary.installation import (
+    Installed,
+    NoPods,
+    Order,
+    explain_error,
+    install_on_temporary_cluster,
+)
+from argosy._faults.engine.bench import Settings
+from argosy._faults.engine.changes.commands import parse_steps
+from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.interrupt import POLL_S, Interrupt, Interrupted
+from argosy._faults.engine.learnt import Learnt
 from argosy._faults.engine.user_code import DaemonExecutor
 from argosy._faults.report.progress import Progress
 from argosy.deploy.faults.fault import FaultError
-from argosy.deploy.lifecycle.known_secrets import try_load_secret_values
-
-MEASURING_S: Final = 2.0
 
 
-async def run_course(
-    cluster: str,
-    options: CheckOptions,
-    result: CheckResult,
-    records: list[Record],
-    risks: list[Cause],
-    stop: Interrupt,
-    progress: Progress,
-) -> None:
-    """Run the check, and fill in what it finds."""
+@dataclass(frozen=True)
+class Course:
+    """One check, from its options to its logbook."""
 
-    async def acknowledge_interruption() -> None:
-        while not stop.is_set():  # noqa: ASYNC110  # A signal handler cannot set an event.
-            await asyncio.sleep(POLL_S)
-        progress.say("Interrupted. Healing the faults and restoring the application.")
+    cluster: str
+    options: CheckOptions
+    shared: Shared
+    stop: Interrupt
+    progress: Progress
 
-    asyncio.get_running_loop().set_default_executor(DaemonExecutor())
-    async with contextlib.AsyncExitStack() as stack:
-        stack.push_async_callback(background.cancel_and_wait, background.spawn(acknowledge_interruption(), "Ctrl-C"))
-        installed, free_bytes = None, read_free_bytes()
-        try:
-            sent = options
-            if options.installation:
-                installed = await stack.enter_async_context(
-                    install_on_temporary_cluster(options, result, stop, progress)
-                )
-                options = replace(options, namespace=installed.namespace)
-                sent = fill_requests(options, installed.values)  # A replay must get its own values.
-            else:
-                validate_setup(options)
-                stack.callback(try_load_secret_values, cluster)
+    async def run(self) -> None:
+        """Run the check. Raises UserError, ValueError or OSError if it cannot start."""
+        logbook, options = self.shared.logbook, self.options
+        asyncio.get_running_loop().set_default_executor(DaemonExecutor())
+        async with contextlib.AsyncExitStack() as stack:
+            acknowledging = background.spawn(self._acknowledge_interruption(), "Ctrl-C")
+            stack.push_async_callback(background.cancel_and_wait, acknowledging)
+            installed, free_bytes = None, read_free_bytes()
             try:
-                bench = await open_bench(stack, cluster, installed, options, result, stop, progress)
-                baseline, health_requests = await run_baseline(bench, sent, result)
-            except FaultError as error:
-                raise FaultError(await explain_error(installed, result, error)) if installed else error from None
-            attempts = Attempts(bench, baseline, health_requests)
-            stack.callback(lambda: result.doubts.extend(attempts.unconfirmed))
-            risks[:] = await inspect_objects(bench, result)
-            copies = (
-                await _plan_copies(bench, attempts, installed, options, result, free_bytes) if installed else None
-            )
-            observed = await run_stages(bench, attempts, options, result, records, copies)
-            runs = [each.evidence for each in attempts.runs if each.evidence]
-            result.doubts += doubt_idle_dependencies(result.requests, health_requests, runs)
-            if options.steps:  # They may have changed the manifests.
-                risks[:] = await inspect_objects(bench, result)
-            elif installed:
-                risks += (
-                    each for each in find_rendered_risks(installed.objects) if each.workload in bench.topology.targets
-                )
-            risks += observed
-        except Unhealthy as reason:
-            result.doubts.append(await installed.explain(str(reason)) if installed else str(reason))
-        except Interrupted, NoPods:
-            pass  # Each scenario has undone its own changes, and the missing pods are among the doubts.
+                validate_setup(options)
+                if options.installation:
+                    own = options.namespace, options.targets, bool(options.steps), options.recovery_timeout_s
+                    installing = install_on_temporary_cluster(
+                        Order(options.installation, *own), logbook, self.stop, self.progress
+                    )
+                    installed = await stack.enter_async_context(installing)
+                try:
+                    first = await self._open(stack, installed, logbook, self.stop, self.progress)
+                except FaultError as error:
+                    raise FaultError(await explain_error(installed, logbook, error)) if installed else error from None
+                await self._run_scenarios(first, installed, free_bytes)
+            except Unhealthy as reason:
+                logbook.doubts.append(await installed.explain(str(reason)) if installed else str(reason))
+            except Interrupted, NoPods:
+                pass  # Each scenario has undone its own changes, and the missing pods are among the doubts.
 
+    async def _acknowledge_interruption(self) -> None:
+        while not self.stop.is_set():  # noqa: ASYNC110  # A signal handler cannot set an event.
+            await asyncio.sleep(POLL_S)
+        self.progress.say("Interrupted. Healing the faults and restoring the application.")
 
-async def _plan_copies(
-    bench: Bench,
-    attempts: Attempts,
-    installed: Installed,
-    options: CheckOptions,
-    result: CheckResult,
-    free_bytes: int,
-) -> Copies:
-    """Return the further clusters that this machine has room for. `free_bytes` was free before the first."""
-    installed.stop_recording()
-    scenarios = len(plan_stages(bench.topology, len(options.steps), options.selection)[0])
-    free_now = read_free_bytes()
-    choose = functools.partial(choose_jobs, options, scenarios, used_bytes=free_bytes - free_now, free_bytes=free_now)
-    cpu_use, before = 0.0, read_cpu_times()
-    if choose(cpu_use) != choose(1.0):
-        await bench.sleep(MEASURING_S)
-        cpu_use = read_cpu_times().measure_use(before)
-    if (jobs := choose(cpu_use)) > 1:
-        bench.say(f"Starting up to {pluralize(jobs - 1, 'further cluster')}, to run scenarios side by side")
-    return Copies(bench, attempts, installed.options_for_copy, result, jobs - 1)
+    async def _open(
+        self,
+        stack: contextlib.AsyncExitStack,
+        installed: Installed | None,
+        logbook: Logbook,
+        stop: Interrupt,
+        progress: Progress,
+    ) -> Attempts:
+        """Start the requests on a cluster that has the application, and return what runs scenarios there."""
+        options, installation = self.options, self.options.installation
+        settings = Settings(
+            installed.cluster if installed else self.cluster,
+            installed.namespace if installed else options.namespace,
+            options.timeout_s,
+            options.recovery_timeout_s,
+            options.outage_s,
+            is_temporary=installed is not None,
+            is_expendable=installation is not None and not installation.is_kept,
+            targets_all=not options.targets,
+            may_lose_nodes=not options.only
+            or any(each.scenario.subject is Subject.PLACE for each in options.selection),
+            rate=options.rate,
+            upgrades=installed.upgrades if installed else (),
+        )
+        steps = parse_steps(options.steps, options.step_until, options.trust_steps)
+        targets = installed.targets if installed else options.targets
+        bench = await open_bench(stack, settings, targets, steps, logbook, stop, progress)
+        sent = fill_requests(options, installed.values) if installed else options
+        wishes = Wishes(sent.parsed_requests, bool(sent.requests), sent.headers, sent.optional, sent.singletons)
+        baseline, health_requests = await run_baseline(bench, wishes, logbook)
+        await complete_topology(bench)
+        return Attempts(bench, self.shared, baseline, health_requests)
+
+    async def _install_copy(
+        self, first: Installed, stack: contextlib.AsyncExitStack, logbook: Logbook, stop: Interrupt
+    ) -> Opener:
+        quiet = Progress(lambda _line: None)
+        installed = await stack.enter_async_context(
+            install_on_temporary_cluster(first.order_for_copy, logbook, stop, quiet)
+        )
+        installed.stop_recording()
+        return functools.partial(self._open, stack, installed, logbook, stop, quiet)
+
+    async def _run_scenarios(self, first: Attempts, installed: Installed | None, free_bytes: int) -> None:
+        """Plan and run the scenarios. `free_bytes` was free before the first cluster."""
+        options, logbook, bench = self.options, self.shared.logbook, first.bench
+        add_version(first, "as installed" if installed else "as found", installed.objects if installed else ())
+        stages = plan_stages(bench.topology, len(options.steps), options.selection)
+        logbook.only += options.selection
+        logbook.applicable += list_applicable(bench.topology, len(options.steps))
+        copies = 0
+        if installed and options.installation:
+            installed.stop_recording()
+            # Each installation would act on the outside hosts, and a cluster that is kept should show every failure.
+            is_single = options.installation.allowed_hosts or options.installation.is_kept
+            scenarios = sum(not each.scenario.is_passive for each in stages[0])
+            copies = await count_clusters(bench, options.jobs, scenarios, free_bytes, is_repeatable=not is_single) - 1
+        replayed = replace(options, namespace=bench.settings.namespace)
+        orders = Orders(
+            options.policy or Policy(),
+            options.known or Learnt(),
+            options.fixes,
+            lambda planned, learnt: build_replay_command(bench.settings.cluster, replayed, [planned], learnt),
+        )
+        runner = Runner(first, orders, stages, has_copies=copies > 0)
+        async with contextlib.AsyncExitStack() as stack:
+            if installed:
+                further = Copies(first, runner, functools.partial(self._install_copy, installed))
+                await stack.enter_async_context(further.serve(copies, self.stop))
+            await runner.run_all()
+        # Moving a dependency without volumes may have broken the application, which is about to be removed anyway.
+        if not installed and (trouble := await first.wait_until_healthy()):
+            logbook.doubts.append(f"at the end, {trouble}")

@@ -1,42 +1,77 @@
-"""Lists the scenarios of a check in the order in which they run. This is pure."""
+"""Lists the scenarios of a check in the order in which they run, and says which must wait for which. This is pure."""
 
 from collections.abc import Sequence
-from dataclasses import replace
-from typing import Final, NamedTuple
+from dataclasses import dataclass, replace
+from typing import Final
 
-from argosy._faults.engine.application.topology import Topology, is_called
-from argosy._faults.engine.disturbance import Scenario, Subject
+from argosy._faults.engine.application.topology import Topology, is_called, is_named
+from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.disturbances.catalog import DISTURBANCES
-from argosy._faults.engine.disturbances.dependency_replacement import RESTART
 from argosy._faults.engine.evidence import Category
 from argosy.deploy.faults.fault import FaultError
 
+_CATALOG: Final = {each.scenario.name: each for each in DISTURBANCES if each.scenario}
 
-class Planned(NamedTuple):
-    """A scenario with what it acts on."""
 
-    scenario: Scenario
-    category: Category
+@dataclass(frozen=True)
+class Planned:
+    """A scenario with what it acts on. A saved run has it in this form."""
+
+    kind: str
     subject: str = ""
     """A workload, a dependency or a step's number. If a node or zone is left empty, the worst one is chosen."""
     follows: Planned | None = None
-    """The user's step, if this is the rollout that follows it."""
+    """The scenario of which this is a later phase."""
+
+    @classmethod
+    def of(cls, disturbance: Disturbance, subject: str = "", follows: Planned | None = None) -> Planned:
+        """Return the scenario of a disturbance."""
+        assert disturbance.scenario is not None
+        return cls(disturbance.scenario.name, subject, follows)
+
+    @property
+    def disturbance(self) -> Disturbance:
+        """Its record. Raises KeyError if this release has no such scenario."""
+        phases = (each.disturbance for each in self.follows.scenario.then) if self.follows else ()
+        return next((each for each in phases if Planned.of(each).kind == self.kind), None) or _CATALOG[self.kind]
+
+    @property
+    def scenario(self) -> Scenario:
+        """Its properties."""
+        scenario = self.disturbance.scenario
+        assert scenario is not None
+        return scenario
+
+    @property
+    def category(self) -> Category:
+        """What sort of event it is."""
+        return self.disturbance.category
+
+    @property
+    def name(self) -> str:
+        """Its kind, or for a phase a name such as `rollout-after-step` or `rollout-after-step-2`."""
+        if self.follows is None:
+            return self.kind
+        number = self.follows.subject if self.follows.scenario.subject is Subject.STEP else "1"
+        return f"{self.kind}-after-{self.follows.name}" + ("" if number == "1" else f"-{number}")
+
+    def covers(self, other: Planned) -> bool:
+        """Return whether its pass makes another scenario unnecessary."""
+        return not other.subject and other.disturbance in self.scenario.covers
 
     def __str__(self) -> str:
-        return f"{self.scenario.name}:{self.subject}".rstrip(":")
+        return f"{self.name}:{self.subject}".rstrip(":")
 
 
-SCENARIOS: Final = {
-    each.scenario.name: Planned(each.scenario, each.category) for each in DISTURBANCES if each.scenario
-}
+SCENARIOS: Final = {name: Planned(name) for name in _CATALOG}
 
 
 def parse_planned(text: str) -> Planned:
     """Parse a value of `--only`. Raises FaultError."""
     name, _, subject = (part.strip() for part in text.partition(":"))
-    if (found := SCENARIOS.get(name.lower().replace("_", "-"))) is None:
+    if (kind := name.lower().replace("_", "-")) not in SCENARIOS:
         raise FaultError(f"--only {text}: expected KIND or KIND:SUBJECT, with one of {', '.join(SCENARIOS)}")
-    return found._replace(subject=subject)
+    return Planned(kind, subject)
 
 
 def list_applicable(topology: Topology, steps: int) -> list[Planned]:
@@ -49,49 +84,60 @@ def list_applicable(topology: Topology, steps: int) -> list[Planned]:
         Subject.APPLICATION: [""] if topology.clients else [],
         Subject.STEP: [str(number + 1) for number in range(steps)],
     }
-    planned = [each._replace(subject=name) for each in SCENARIOS.values() for name in subjects[each.scenario.subject]]
+    kinds = (each for each in SCENARIOS.values() if each.scenario.applies(topology))
+    planned = [replace(each, subject=name) for each in kinds for name in subjects[each.scenario.subject]]
     return sorted(
         planned, key=lambda each: (each.scenario.order, subjects[each.scenario.subject].index(each.subject))
     )
 
 
 def plan_stages(topology: Topology, steps: int, only: Sequence[Planned] = ()) -> list[list[Planned]]:
-    """Return the scenarios in stages, after each of which fixes are tried. Raises FaultError for `only`."""
+    """Return the scenarios that change nothing for good, and then each other one with its phases.
+
+    Fixes are tried after each of these stages. Raises FaultError for `only`.
+    """
     planned = list_applicable(topology, steps)
     for wanted in only:
-        choices = [each for each in planned if each.scenario is wanted.scenario]
+        choices = [each for each in planned if each.kind == wanted.kind]
         if choices and not any(selects(topology, wanted, each) for each in choices):
             raise FaultError(f"--only {wanted}: choose from {', '.join(map(str, choices))}")
     if only:
         pairs = [(wanted, each) for each in planned for wanted in only if selects(topology, wanted, each)]
         chosen = (wanted if wanted.scenario.subject is Subject.PLACE else each for wanted, each in pairs)
         planned = list(dict.fromkeys(chosen))
-    lasting = [each for each in planned if each.scenario.is_lasting(topology, each.subject)]
-    if any(each.category is Category.STEP for each in planned):
-        # A dependency too may read what a step has changed only at its next start.
-        lasting = [each for each in planned if each in lasting or each.scenario is RESTART.scenario]
-    return [
-        [each for each in planned if each not in lasting],
-        *([each, *_list_rollouts(topology, each)] for each in lasting),
-    ]
+    has_version = any(each.scenario.makes_version for each in planned)
 
+    def is_late(each: Planned) -> bool:
+        own = each.scenario
+        is_waiting = own.awaits_version and has_version
+        return own.makes_version or is_waiting or bool(own.then) or own.is_lasting(topology, each.subject)
 
-def _list_rollouts(topology: Topology, step: Planned) -> list[Planned]:
-    """Return the rollouts that follow a step, because what it has changed may affect only the next pod to start."""
-    if step.category is not Category.STEP:
-        return []
-    rollout = SCENARIOS["rollout"]
-    name = "rollout-after-step" if step.subject == "1" else f"rollout-after-step-{step.subject}"
-    workloads = [*topology.components, *(each for each in topology.others if not topology.find_risk(each))]
-    return [Planned(replace(rollout.scenario, name=name), rollout.category, each, step) for each in workloads]
+    stages = [[each for each in planned if not is_late(each)]]
+    for each in filter(is_late, planned):
+        phases = ((phase.disturbance, name) for phase in each.scenario.then for name in phase.list_subjects(topology))
+        stages.append([each, *(Planned.of(*phase, follows=each) for phase in phases)])
+    return stages
 
 
 def selects(topology: Topology, wanted: Planned, planned: Planned) -> bool:
     """Return whether a value of `--only` names a scenario."""
-    if wanted.scenario is not planned.scenario:
+    if wanted.kind != planned.kind or planned.follows:
         return False
     if not wanted.subject or wanted.scenario.subject is Subject.PLACE:
         return True
     if dependency := topology.find(planned.subject):
         return is_called(dependency, wanted.subject)
-    return wanted.subject.lower().rpartition("/")[2] == planned.subject.rpartition("/")[2]
+    return is_named(planned.subject, wanted.subject)
+
+
+def list_prerequisites(planned: Planned, earlier: Sequence[Planned]) -> list[Planned]:
+    """Return the earlier scenarios whose outcome one may depend on, so that its verdict is that of a serial run."""
+    own = planned.scenario
+    teaching = [each for each in earlier if each.scenario.teaches]
+    if planned.category in (Category.CHANGE, Category.EXPERIMENT):  # These read no lesson.
+        teaching = []
+    if own.subject is Subject.DEPENDENCY:
+        teaching = [each for each in teaching if each.subject == planned.subject]
+    if own.teaches:
+        teaching = [each for each in teaching if each.disturbance in own.after]
+    return [*teaching, *(each for each in earlier if each.covers(planned))]

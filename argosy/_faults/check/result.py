@@ -9,10 +9,12 @@ from argosy._faults.report.model import Outcome
 class CheckFinding(msgspec.Struct):
     """One reason why a scenario failed.
 
-    `text` says what happened and `cause` why, if that is known; otherwise `facts` list what was observed. `id` is
-    what `--accept` takes, or else all of `names`. `replay` is a command that runs the scenario again. `fix` describes
-    a change to the manifests, `patch` is that change, and `trial` says what happened with it. `is_fixed` is whether
-    it cured the scenario, or None if that is not known. `advice` is a change that was not tried.
+    `text` says what happened and `cause` why, if that is known; otherwise `facts` list what was observed. `names`
+    has a name for each cause, such as `exits-while-endpoint deployment/api`, which is the same in every run. `id` is
+    those names with commas between them, as `--accept` takes them. `replay` is a command that runs the scenario
+    again. `fix` describes a change to the manifests, `patch` is that change, and `trial` says what happened with it.
+    `is_fixed` is whether it cured the scenario, or None if that is not known. `advice` is a change that was not
+    tried.
     """
 
     id: str
@@ -35,9 +37,9 @@ class CheckFinding(msgspec.Struct):
 class CheckRisk(msgspec.Struct):
     """A weakness of the manifests that hurts only with bad luck. It fails only a strict check.
 
-    `rule` names its kind, such as `no-pdb` or `memory-grows`, and `text` gives the reason. `--accept` takes its `id`
-    or its `name`. `fix` describes a change to the manifests, which was not tried, and `patch` is that change. Without
-    one, `advice` says what to do.
+    `rule` names its kind, such as `no-pdb` or `memory-grows`, and `text` gives the reason. `--accept` takes its `id`,
+    which is its `name`. `fix` describes a change to the manifests, which was not tried, and `patch` is that change.
+    Without one, `advice` says what to do.
     """
 
     id: str
@@ -51,7 +53,7 @@ class CheckRisk(msgspec.Struct):
 
     @property
     def name(self) -> str:
-        """What `--accept` takes in place of `id`, such as `risk no-pdb deployment/api`."""
+        """What `--accept` takes, such as `risk no-pdb deployment/api`."""
         return f"risk {self.rule} {self.workload}"
 
 
@@ -59,7 +61,8 @@ class ScenarioResult(msgspec.Struct):
     """How one scenario ended.
 
     `outcome` is `passed`, `failed`, `accepted`, `inconclusive` or `not covered`. `text` says what was done and seen,
-    or why the scenario does not count. `goal` says what it had to show, and `findings` why it failed.
+    or why the scenario does not count. `goal` says what it had to show, and `findings` why it failed. `version`
+    is the state of the application that it began with: `as installed`, or for example `after step 1`.
     """
 
     kind: str
@@ -68,6 +71,7 @@ class ScenarioResult(msgspec.Struct):
     text: str
     findings: list[CheckFinding] = []
     goal: str = ""
+    version: str = ""
 
     @property
     def title(self) -> str:
@@ -87,6 +91,7 @@ class CheckResult(msgspec.Struct):
     `patch_file` is its path. `risks` are the weaknesses that no scenario has shown, which count
     as failures if `is_strict`. `stand_ins` lists what the temporary cluster has provided in place of production's.
     `evidence` is the directory with the logs of an application that did not work, and `kept` the cluster of `--keep`.
+    `saved` is the file with all that was observed, which `argosy judge` reads.
     """
 
     target: str
@@ -112,6 +117,7 @@ class CheckResult(msgspec.Struct):
     stand_ins: list[str] = []
     evidence: str = ""
     kept: str = ""
+    saved: str = ""
 
     def note(self, text: str) -> None:
         """Add a note, unless the result has it already."""

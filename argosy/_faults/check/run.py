@@ -2,15 +2,19 @@
 
 import contextlib
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 from argosy._base.host import real_host
-from argosy._faults.check.course import run_course
+from argosy._faults.check.course import Course
+from argosy._faults.check.judging.acceptance import Acceptance, Policy, parse_findings
+from argosy._faults.check.judging.conclusion import conclude
+from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.options import CheckOptions, build_replay_command
-from argosy._faults.check.records import Record
-from argosy._faults.check.report import publish
+from argosy._faults.check.reporting import saved_run
+from argosy._faults.check.reporting.report import Destinations, publish
 from argosy._faults.check.result import CheckFailed, CheckResult
-from argosy._faults.engine.evidence import Cause
+from argosy._faults.check.running.attempts import Shared
 from argosy._faults.engine.interrupt import Interrupt, stop_on_signals
 from argosy._faults.errors import MachineTrouble
 from argosy._faults.report.console import Console
@@ -34,37 +38,41 @@ def run_check(cluster: str, options: CheckOptions, console: Console) -> tuple[Ch
     with files_for_errors("check", options.junit, options.summary), following:
         options, host = options.normalize(), real_host()
         files = options.installation.locations if options.installation else ()
-        result = CheckResult(" ".join(options.targets or files), started_s=host.clock.now(), is_strict=options.strict)
-        result.report = reserve_path(options.report, "check", host.rng.token(4).hex())
-        result.replay = build_replay_command(cluster, options)
-        records: list[Record] = []
-        risks: list[Cause] = []
-        stop, progress = Interrupt(), Progress(console.say, has_times=True)
-        loop = LoopThread()
+        logbook = Logbook(
+            " ".join(options.targets or files), host.clock.now(), replay=build_replay_command(cluster, options)
+        )
+        logbook.report = reserve_path(options.report, "check", host.rng.token(4).hex())
+        stop, loop = Interrupt(), LoopThread()
         try:
             with stop_on_signals(stop, ABANDONING_SIGNALS):
-                loop.run(run_course(cluster, options, result, records, risks, stop, progress))
+                loop.run(Course(cluster, options, Shared(logbook), stop, Progress(console.say, has_times=True)).run())
         except MachineTrouble as trouble:
-            result.doubts.append(str(trouble))
+            logbook.doubts.append(str(trouble))
         finally:
             loop.stop()
-    if stop.is_set():
-        result.is_interrupted = True
-        result.doubts.append("the check was interrupted")
-    if not result.doubts and all(each.outcome == "not covered" for each in result.scenarios):
-        result.doubts.append("no scenario could run")
-    result.elapsed_s = host.clock.now() - result.started_s
-    report = publish(
-        result,
-        records,
-        options.accept,
-        risks,
-        options.file,
-        console=console,
-        junit=options.junit,
-        summary=options.summary,
-    )
-    return result, report
+    logbook.is_interrupted, logbook.elapsed_s = stop.is_set(), host.clock.now() - logbook.started_s
+    to = Destinations(logbook.report, options.junit, options.summary)
+    return publish(conclude(logbook, options.policy or Policy()), to, console)
+
+
+def judge_again(
+    path: str,
+    accept: Sequence[str],
+    to: Destinations,
+    console: Console,
+    *,
+    keeps_accepted: bool,
+    is_strict: bool | None,
+) -> Report:
+    """Judge a saved run, print its verdict, and write its reports. Raises UserError or ValueError."""
+    with files_for_errors("check", to.junit, to.summary):
+        added = [Acceptance(name) for text in accept for name in parse_findings(text)]
+        saved = saved_run.read(path)
+        policy = replace(saved.policy, accepted=[*(saved.policy.accepted if keeps_accepted else ()), *added])
+        if is_strict is not None:
+            policy = replace(policy, is_strict=is_strict)
+        to = to._replace(page=reserve_path(to.page, "check", real_host().rng.token(4).hex()))
+    return publish(conclude(saved.logbook, policy), to, console, saved=path)[1]
 
 
 def run_in_test(cluster: str, targets: Sequence[str], must_pass: bool, options: Mapping[str, Any]) -> CheckResult:

@@ -14,7 +14,7 @@ from argosy._faults.engine.application.patience import MAX_BACKOFF_S, measure_st
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.changes.runner import ChangeRunner
 from argosy._faults.engine.evidence import Evidence, PodTimeline
-from argosy._faults.engine.interrupt import Interrupt, poll
+from argosy._faults.engine.interrupt import Interrupt, Interrupted, poll
 from argosy._faults.engine.judges.crashes import has_stayed_up, is_crash_looping
 from argosy._faults.engine.judges.requests import is_quiet, list_failed
 from argosy._faults.engine.traffic.sending import Burst, Sending
@@ -23,6 +23,8 @@ from argosy._faults.report.progress import Progress
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.pods.injected import InjectedPodFault
+from argosy.deploy.lifecycle.launch import read_state
+from argosy.deploy.spec.layout import Layout
 
 FAULT_EXPIRY_S: Final = 900.0
 """When a fault heals itself, in case this process has died. It is longer than any scenario."""
@@ -50,6 +52,14 @@ class Settings:
     """How long a dependency is at fault, or 0 if each scenario decides."""
     is_temporary: bool
     """Whether the cluster is removed after the check, so that its data does not matter."""
+    is_expendable: bool = False
+    """Whether nobody uses the application after the check, so that the last scenarios may leave it broken."""
+    targets_all: bool = False
+    """Whether all that was installed is the target, because the user has named no part of it."""
+    may_lose_nodes: bool = True
+    """Whether a scenario may be planned that disturbs a whole node."""
+    rate: float = 10.0
+    """The requests per second."""
     upgrades: Sequence[Sequence[str]] = field(default=(), repr=False)
     """For each chart that the check has installed, the command that upgrades it with unchanged inputs."""
 
@@ -72,6 +82,10 @@ class Bench:
     """Since when nothing has disturbed the application."""
     lingering: contextlib.AsyncExitStack = field(default_factory=contextlib.AsyncExitStack)
     """Holds the faults that last until the application has been watched after a scenario's action."""
+    is_ending: bool = False
+    """Whether only passive scenarios are still running."""
+    is_lost: bool = False
+    """Whether the temporary cluster has stopped running. `stop`, which is this bench's own, is then set too."""
 
     def now(self) -> float:
         """Return the Unix time."""
@@ -80,6 +94,17 @@ class Bench:
     def say(self, text: str) -> None:
         """Print a line of progress."""
         self.progress.say(text)
+
+    async def require_cluster(self) -> None:
+        """Raise Interrupted if the temporary cluster no longer runs, which is not the application's fault."""
+        if (
+            self.settings.is_temporary
+            and await asyncio.to_thread(read_state, Layout(self.settings.cluster)) != "running"
+        ):
+            self.is_lost = True
+            self.stop.set()
+        if self.is_lost:
+            raise Interrupted
 
     async def wait(self, is_done: Callable[[], object], timeout_s: float, doing: str = "") -> bool:
         """Wait for a condition, and return False after the timeout. Raises Interrupted.

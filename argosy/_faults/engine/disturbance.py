@@ -3,10 +3,10 @@
 To add a scenario, copy `disturbances/pod_kill.py` or `disturbances/dns.py`, and list it in `disturbances/catalog.py`.
 An action needs no code to undo itself: `Bench.inject` heals its faults, and `bench.application.journal` reverts
 its changes to objects. It must prove its effect, and set `Evidence.doubt` if it cannot: otherwise, a scenario that
-did nothing would pass.
+did nothing would pass. The runner reads only the properties here, so a scenario needs no code outside its file.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
@@ -14,7 +14,7 @@ from typing import Final
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.changes.runner import ChangeAction
-from argosy._faults.engine.evidence import Category, Evidence
+from argosy._faults.engine.evidence import NO_OUTAGE, Category, Cause, Evidence, Failure, Outage
 from argosy._faults.engine.judges.judgement import Judge
 from argosy._faults.engine.strike import ActiveFault, Strike
 from argosy.deploy.faults.schedule import ALL_PODS, ANY_POD, WRITER
@@ -56,8 +56,49 @@ class Scenario:
     judges: tuple[Judge, ...]
     precondition: Callable[[Bench, Evidence], str | None] = lambda _bench, _evidence: None
     """Returns why the scenario does not apply, or None if it does."""
+    applies: Callable[[Topology], object] = lambda _topology: True
+    """Returns whether the application has what it acts on. If not, it is neither planned nor missed."""
+
+    # What it observes.
+    outage: Outage = NO_OUTAGE
+    facts: type | None = None
+    """The type of `Evidence.own`, which must survive JSON."""
+    explain: Callable[[Evidence, Failure, list[Cause]], list[Cause]] = lambda _evidence, _failure, usual: usual
+    """Returns the causes of a failure, given those that the rules for all scenarios have found."""
+    list_tested: Callable[[Evidence], Collection[str]] = lambda evidence: evidence.list_hit_workloads()
+    """Returns the workloads about which a run says something."""
+    teaches: str = ""
+    """If later scenarios learn from it what each request needs, the heading of its column in that table."""
+
+    # When it runs.
+    after: tuple[Disturbance, ...] = ()
+    """Of the scenarios that teach, the only ones that it waits for, if it teaches too."""
+    covers: tuple[Disturbance, ...] = ()
+    """The scenarios that need not run if this one passes, unless the user has chosen their subject."""
+    is_passive: bool = False
+    """Whether it disturbs nothing, and therefore runs beside the others, until `Bench.is_ending`."""
     is_lasting: Callable[[Topology, str], bool] = lambda _topology, _subject: False
     """Returns whether it changes this subject for good. It then runs after all others and their trials."""
+    makes_version: bool = False
+    """Whether it leaves another version of the application. It then runs only once, alone, and among the last."""
+    awaits_version: bool = False
+    """Whether it runs after the scenarios that make a version, if any does."""
+    then: tuple[Phase, ...] = ()
+    """What follows it at once on the same cluster, each with a verdict of its own. It then runs among the last."""
+
+    # How its fixes are tried.
+    trial_with: Disturbance | None = None
+    """What stands in for it in a trial, because it cannot be repeated or would revert the fix."""
+    has_changed_objects: Callable[[Evidence], object] = lambda _evidence: False
+    """Returns whether a run has left objects that the other clusters lack, so that no trial there counts for it."""
+
+
+@dataclass(frozen=True)
+class Phase:
+    """A later part of a scenario. It is shown as in `rollout-after-step`."""
+
+    disturbance: Disturbance
+    list_subjects: Callable[[Topology], Sequence[str]] = lambda _topology: [""]
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ Workloads are named as in `deployment/api`, and pods by their names.
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import Any, Final
 
 from argosy._diagnosis.pod_facts import PodFacts
 from argosy._diagnosis.traffic.findings import Cause as Cause
@@ -31,22 +32,35 @@ class Category(StrEnum):
     """The sudden end of a pod, a node or a disk."""
     OUTAGE = "outage"
     """Something that the application relies on does not work for a while. Pods that restart are then replaced."""
+    EXPERIMENT = "experiment"
+    """A search for risks. Only its own judges are asked, because the application need not come through it."""
 
 
-class Outage(StrEnum):
-    """How a dependency was at fault. Each value continues a sentence that begins with its name."""
+@dataclass(frozen=True)
+class Outage:
+    """What a scenario's fault is like for the application. Rules read these properties, and never its name."""
 
-    REFUSED = "refused connections"
-    HUNG = "hung"
-    SLOW = "was slow"
-    DNS = "failed"
-    MOVED = "was being replaced"
-    RESTARTED = "was restarting"
-    DOWN = "was down"
-    DROPPED = "had lost its open connections"
-    BURST = "had a burst of requests"
-    ALL_RESTARTED = "was restarting as a whole"
-    """These last two are about the application itself."""
+    text: str
+    """It continues a sentence that begins with the name of what is at fault, as `refused connections` does."""
+    name: str = ""
+    """What is at fault, if the scenario has no subject."""
+    ending: str = ""
+    """After what the errors must end, if that is not the return of what was at fault."""
+    hinders_calls: bool = False
+    """Whether calls fail or wait, although no pod is replaced."""
+    fails_at_once: bool = False
+    """Whether calls fail without waiting, for so long that every probe shows what it makes of that."""
+    keeps_waiting: bool = False
+    """Whether calls get no response, on connections that work again afterwards."""
+    forgets_connections: bool = False
+    """Whether the open connections never work again, although nothing closes them."""
+    fails_lookups: bool = False
+    replaces_pods: bool = False
+    """Whether the dependency's pods are replaced, so that clients may notice only after their return."""
+
+
+NO_OUTAGE: Final = Outage("was down")
+"""That of a change or a loss."""
 
 
 class Symptom(StrEnum):
@@ -74,14 +88,6 @@ class Symptom(StrEnum):
     """Pods stayed unready or kept crashing, or requests kept failing, until the check gave up."""
     LOST_WRITES = "lost-writes"
     """The request of `--eventually` did not come to succeed for keys that were acknowledged."""
-
-
-@dataclass(frozen=True)
-class CommandRun(Request):
-    """One run of a `--traffic` command. It stands for many requests, of which nothing else is known."""
-
-    output: str = ""
-    """The end of its output, if it failed."""
 
 
 @dataclass(frozen=True)
@@ -158,6 +164,7 @@ class Evidence:
     learnt: Learnt = field(default_factory=Learnt)
     dependency: Dependency | None = None
     """The dependency that the scenario acts on."""
+    outage: Outage = NO_OUTAGE
 
     # The scenario's action fills these in, at least the first four.
     text: str = ""
@@ -178,7 +185,6 @@ class Evidence:
     """How late the changes of endpoints were published."""
     is_temporary: bool = False
     """Whether the cluster will be gone when the report is read."""
-    outage: Outage | None = None
     usual_length_s: float | None = None
     """How long the fault would have lasted, if `--outage` has shortened it."""
     lost_nodes: Sequence[str] = ()
@@ -195,14 +201,8 @@ class Evidence:
     """Why the scenario cannot pass. It can still fail."""
     gap: str | None = None
     """Why it tested nothing, although that is nobody's fault. It can still fail."""
-    has_missed: bool = False
-    """Whether no packet met the fault, because the application had no use for what it hit."""
-    changed_secrets: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """The keys to which an upgrade has given other values, by the Secret's name."""
-    is_weak: bool = False
-    """Whether a burst had far fewer requests than intended."""
-    cpu_use: float = 0.0
-    """The share of this machine's CPU time that was in use during a burst."""
+    own: Any = None
+    """What only this scenario observes, in the type that its `Scenario.facts` names. Read it with `read_own`."""
 
     # The check adds these afterwards.
     requests: Sequence[Request] = ()
@@ -246,6 +246,12 @@ class Evidence:
     """The longest time for which the check got no CPU."""
     is_overloaded: bool = False
 
+    def read_own[Facts](self, kind: type[Facts]) -> Facts:
+        """Return the scenario's own facts. Raises TypeError if its action has left none of this type."""
+        if not isinstance(self.own, kind):
+            raise TypeError(f"the evidence of {self.kind} has no {kind.__name__}")
+        return self.own
+
     @property
     def is_drain(self) -> bool:
         """Whether the pods were moved off a node on purpose."""
@@ -267,6 +273,12 @@ class Evidence:
         if since_s:
             return [each for each in self.requests if since_s <= each.sent_s <= until_s]
         return [each for each in self.requests if is_since(each, self.fault_s) and each.sent_s <= until_s]
+
+    def list_hit_workloads(self) -> set[str]:
+        """Return the workloads of the pods that were hit, and those of the dependency if it is in the namespace."""
+        is_own = self.dependency is not None and self.dependency.namespace == self.namespace
+        dependency = self.dependency.workloads if self.dependency and is_own else ()
+        return {*(each.workload for each in self.pods if each.name in self.hit), *dependency}
 
     def list_restarted(self, *, but: Collection[str] = ()) -> list[str]:
         """Return the pods that the fault concerned, and in which a container ended before any deletion.
@@ -301,4 +313,4 @@ class Failure:
 
 def is_since(request: Request, since_s: float) -> bool:
     """Return whether a request was sent since a time, or is the run of a command that went on until after it."""
-    return (request.ended_s if isinstance(request, CommandRun) else request.sent_s) >= since_s
+    return (request.ended_s if request.is_command else request.sent_s) >= since_s

@@ -15,7 +15,7 @@ from argosy._faults.engine.application.groups import addresses_of, node_of
 from argosy._faults.engine.application.observer import ProbeKey
 from argosy._faults.engine.application.patience import MAX_BACKOFF_S
 from argosy._faults.engine.bench import FAULT_EXPIRY_S, Bench, Handle
-from argosy._faults.engine.evidence import Dependency, Evidence, Outage
+from argosy._faults.engine.evidence import Dependency, Evidence
 from argosy._faults.engine.learnt import Lesson
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.types import JsonObject
@@ -106,7 +106,7 @@ async def hold_outage(
     evidence.hit = sorted(map(meta.name, pods))
     is_optional = evidence.dependency is not None and evidence.dependency.is_optional
     failing_s = [_measure_failing_s(probe) for _, probe in _list_probes(pods, ("liveness", "readiness")).values()]
-    usual_s = REFUSAL_S if evidence.outage is Outage.REFUSED else min(MAX_BACKOFF_S, max([least_s, *failing_s]))
+    usual_s = REFUSAL_S if evidence.outage.fails_at_once else min(MAX_BACKOFF_S, max([least_s, *failing_s]))
     await bench.read_facts(evidence)
     evidence.fault_s = bench.now()
     async with bench.inject(*faults) as handles:

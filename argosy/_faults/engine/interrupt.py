@@ -17,8 +17,9 @@ class Interrupted(Exception):
 class Interrupt:
     """Records Ctrl-C. Unlike `threading.Event`, it has no lock that a signal handler could find taken."""
 
-    def __init__(self) -> None:
-        self._is_set = False
+    def __init__(self, *others: Callable[[], bool]) -> None:
+        """It also counts as set while one of the `others` returns true."""
+        self._is_set, self._others = False, others
 
     def set(self) -> None:
         """Ask the test to stop."""
@@ -26,13 +27,13 @@ class Interrupt:
 
     def is_set(self) -> bool:
         """Return whether the test is to stop."""
-        return self._is_set
+        return self._is_set or any(each() for each in self._others)
 
     def wait(self, seconds: float) -> bool:
         """Sleep for a short time unless the test is to stop, and return whether it is."""
-        if not self._is_set:
+        if not self.is_set():
             threading.Event().wait(seconds)
-        return self._is_set
+        return self.is_set()
 
 
 async def poll(

@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import os
+import shlex
 import stat
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -89,7 +90,9 @@ def outdate_html(path: str, command: str) -> None:
 
 def render_html(report: Report, template: str = "report/report.html", **values: object) -> bytes:
     """Return the page. Another template may extend the usual one, and gets further `values`."""
-    page = render_page(template, report=report, at=plot, describe_remedies=text.describe_remedies, **values)
+    page = render_page(
+        template, report=report, quote=shlex.quote, at=plot, describe_remedies=text.describe_remedies, **values
+    )
     return page.encode(errors="replace")
 
 
@@ -146,7 +149,7 @@ def _render_junit(report: Report) -> bytes:
             case = case._replace(status="skipped", message=f"{each.outcome}: {each.text}")
         cases.append(case)
     for risk in report.risks:
-        details = "\n".join([risk.remedy, *filter(None, [risk.patch]), f"Accept: --accept {risk.id}"])
+        details = "\n".join([risk.remedy, *filter(None, [risk.patch]), f"Accept: --accept {shlex.quote(risk.id)}"])
         message = f"{'accepted risk' if risk.is_accepted else 'risk'}: {risk.text}"
         group = f"{report.command}.risk"
         cases.append(junit.Case(group, risk.name, "failure" if risk.is_failure else "skipped", message, details))

@@ -66,7 +66,7 @@ def _describe_problem(problem: Problem) -> Iterator[str]:
     lines = [first.text, *([f"Cause: {first.cause}"] if first.cause else [])]
     if others := [name for name in dict.fromkeys(each.case for each in problem.showings) if name != first.case]:
         lines.append(f"Also in: {', '.join(others)}")
-    yield "\n".join(f"- {_escape(each)}" for each in [*lines, *describe_remedies(problem), f"ID: {problem.id}"])
+    yield "\n".join(f"- {_escape(each)}" for each in [*lines, *describe_remedies(problem), f"Finding: {problem.id}"])
     if problem.explanation:
         yield _fence("\n".join(problem.explanation))
     if problem.patch:

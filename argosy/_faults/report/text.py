@@ -1,6 +1,7 @@
 """Writes a report for a terminal, where the last lines are read first, and as JSON."""
 
 import json
+import shlex
 import textwrap
 from collections.abc import Iterator
 from typing import Final
@@ -59,7 +60,7 @@ def format_problem(problem: Problem, *, names_cases: bool = True, shows_id: bool
     if problem.replay:
         lines.append(f"Replay: {problem.replay}")
     if shows_id:
-        lines.append(f"Accept: --accept {problem.id}")
+        lines.append(f"Accept: --accept {shlex.quote(problem.id)}")
     yield textwrap.indent("\n".join(lines), INDENT)
 
 
@@ -69,7 +70,7 @@ def format_risk(risk: Risk) -> list[str]:
         return [f"ACCEPTED  risk {risk.name}" + (f": {risk.reason}" if risk.reason else "")]
     lines = [risk.remedy] if risk.remedy else []
     lines += (risk.brief_patch or "").splitlines()
-    return [f"RISK  {risk.name}: {risk.text} (--accept {risk.id})", *(INDENT + each for each in lines)]
+    return [f"RISK  {risk.name}: {risk.text} (--accept {shlex.quote(risk.id)})", *(INDENT + each for each in lines)]
 
 
 def describe_remedies(problem: Problem) -> list[str]:

@@ -13,6 +13,7 @@ from argosy._base.well_known import DEFAULT_CLUSTER_NAME
 from argosy._faults.check.options.option import Kind, Option, UsedFile, list_options, option
 
 if TYPE_CHECKING:
+    from argosy._faults.check.judging.acceptance import Policy
     from argosy._faults.check.planning import Planned
     from argosy._faults.engine.changes.commands import UserCommand
     from argosy._faults.engine.learnt import Learnt
@@ -134,7 +135,7 @@ class CheckOptions:
         "--recovery-timeout", 90.0, "How long the application may take to recover.", Kind.DURATION)
     strict: bool = option("--strict", False, "Also fail for a risk, such as a missing PodDisruptionBudget.")
     accept: Sequence[str] = option(
-        "--accept", (), "Do not fail because of the known finding with this ID or name.", Kind.FINDINGS, "FINDING",
+        "--accept", (), "Do not fail because of the known finding with this name.", Kind.FINDINGS, "FINDING",
         key="accepted", adds_to_file=True,
         description="The known findings that do not fail the check. Its summary prints the entries to paste here.")
     report: str = _output("--report", "", "Path of the HTML report. The default is in argosy-results.", Kind.OUTPUT)
@@ -150,6 +151,10 @@ class CheckOptions:
     """The user's requests with their bodies, and the commands of `traffic`."""
     selection: Sequence[Planned] = ()
     """The scenarios that `only` names."""
+    known: Learnt | None = None
+    """The facts that `learnt` names."""
+    policy: Policy | None = None
+    """What `accept`, `strict` and the file let pass."""
 
     def normalize(self) -> CheckOptions:
         """Return the options with all values parsed, and keep those that may be secret out of all output.

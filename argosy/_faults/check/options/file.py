@@ -18,7 +18,7 @@ from argosy._base.config_file.schema import (
 )
 from argosy._base.errors import UserError, describe_error
 from argosy._base.host import real_host
-from argosy._faults.check.file.accepted import Acceptance, parse_findings
+from argosy._faults.check.judging.acceptance import Acceptance, parse_findings
 from argosy._faults.check.options import BY_FLAG, FILE_OPTIONS, schema, variables
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, UsedFile
 from argosy._faults.check.options.values import parse_value

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, fields, replace
 from enum import Enum, auto
 from typing import Any, Final, NamedTuple
 
-from argosy._faults.check.file.accepted import Acceptance
+from argosy._faults.check.judging.acceptance import Acceptance
 
 FILE_NAME: Final = "argosy-check.yaml"
 

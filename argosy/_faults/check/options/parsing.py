@@ -7,12 +7,13 @@ from typing import Any
 
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.recording import secret_values
+from argosy._faults.check.judging.acceptance import Acceptance, Policy
 from argosy._faults.check.options import BY_FLAG, MAX_REQUESTS, CheckOptions, Installation, Source
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, UsedFile, group, list_options
 from argosy._faults.check.options.replay import list_flags
 from argosy._faults.check.options.values import add_eventually, hide_value, parse_value
 from argosy._faults.check.planning import parse_planned
-from argosy._faults.engine.evidence import Category
+from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.learnt import Learnt
 from argosy._faults.engine.traffic import command
 from argosy._faults.engine.traffic.interface import Load, Traffic
@@ -74,17 +75,26 @@ def _as_list(value: object) -> list[object]:
 def normalize(options: CheckOptions) -> CheckOptions:
     """Return the options with all values parsed. Raises FaultError or ValueError."""
     options = _parse_fields(options)
-    accepted = [each.finding for each in options.file.accepted if not each.is_expired] if options.file else []
     options = replace(
         options,
         installation=options.installation and _parse_fields(options.installation),
-        accept=[*options.accept, *accepted],
         parsed_requests=parse_traffic(options),
         selection=list(map(parse_planned, options.only)),
+        known=Learnt.parse(options.learnt),
+        policy=_build_policy(options),
     )
     _remember(list_flags(options))
     _validate(options)
     return options
+
+
+def _build_policy(options: CheckOptions) -> Policy:
+    accepted = list(map(Acceptance, options.accept))
+    if (file := options.file) is None:
+        return Policy(accepted, options.strict)
+    # With --keep, the experiments that harm the application are left out.
+    is_narrowed = any(each.flag in ("--only", "--keep", "targets") for each in file.given)
+    return Policy([*file.accepted, *accepted], options.strict, file.path, is_narrowed)
 
 
 def parse_traffic(options: CheckOptions) -> list[Traffic]:
@@ -118,9 +128,8 @@ def _validate(options: CheckOptions) -> None:
         raise FaultError(f"pass at most {MAX_REQUESTS} requests")
     if options.recovery_timeout_s <= options.timeout_s:
         raise FaultError("--recovery-timeout must be longer than --timeout")
-    if any(each.category is Category.STEP for each in options.selection) and not options.steps:
+    if any(each.scenario.subject is Subject.STEP for each in options.selection) and not options.steps:
         raise FaultError("--only step needs --step")
-    Learnt.parse(options.learnt)
     # The traffic probe would reject this only after the installation. Streams and commands limit their own rate.
     in_flight = share_rate(options.rate, options.parsed_requests) * options.timeout_s
     if in_flight > MAX_IN_FLIGHT and any(each.load is not Load.SINGLE for each in options.parsed_requests):

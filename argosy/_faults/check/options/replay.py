@@ -11,7 +11,7 @@ from argosy._faults.check.options import BY_FLAG, CheckOptions, Installation, So
 from argosy._faults.check.options.option import FILE_NAME, Given, list_options
 from argosy._faults.check.options.values import format_value, hide_value
 from argosy._faults.check.planning import Planned
-from argosy._faults.engine.evidence import Category
+from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.learnt import Learnt
 from argosy._faults.report.replay import redact_command
 
@@ -49,7 +49,7 @@ def format_command(cluster: str, options: CheckOptions, only: Sequence[Planned],
             flags.insert(0, Given("--no-config"))
         # An image that only a step uses would be rejected without that step.
         has_images = options.installation and options.installation.images
-        if only and not has_images and not any(each.category is Category.STEP for each in only):
+        if only and not has_images and not any(each.scenario.subject is Subject.STEP for each in only):
             dropped |= {"--step", "--step-until", "--trust-steps"}
     kept = [_shorten_and_hide(each) for each in flags if each.flag not in dropped]
     kept.sort(key=lambda each: each.flag != "targets")

@@ -5,7 +5,7 @@ import shlex
 from typing import Any
 
 from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.check.file.accepted import parse_findings
+from argosy._faults.check.judging.acceptance import parse_findings
 from argosy._faults.check.options.option import Kind, Option
 from argosy._faults.check.planning import parse_planned
 from argosy._faults.engine.changes.commands import format_step, parse_command, split_command

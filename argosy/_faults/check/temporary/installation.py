@@ -4,15 +4,15 @@ import asyncio
 import contextlib
 import itertools
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._base.well_known import cluster_name_flag
-from argosy._faults.check.options import CheckOptions, Installation
-from argosy._faults.check.refusals import blame_refusals
-from argosy._faults.check.result import CheckResult
+from argosy._faults.check.judging.refusals import blame_refusals
+from argosy._faults.check.logbook import Logbook
+from argosy._faults.check.options import Installation
 from argosy._faults.check.temporary import diagnosis, images, providing, setup
 from argosy._faults.check.temporary.cluster import ARGOSY, Shape, TemporaryCluster
 from argosy._faults.check.temporary.inputs import InputCopies
@@ -20,7 +20,6 @@ from argosy._faults.check.temporary.installer import Installer, WrongShape
 from argosy._faults.check.temporary.outbound import OutboundAccess
 from argosy._faults.check.temporary.sources import Sources
 from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, group_of, name_object
-from argosy._faults.check.temporary.stand_ins.volumes import SHARED_DIRECTORY
 from argosy._faults.engine import machine
 from argosy._faults.engine.interrupt import Interrupt
 from argosy._faults.report.progress import Progress
@@ -37,6 +36,17 @@ from argosy.deploy.spec.layout import Layout
 MAX_STARTS: Final = 3
 
 
+@dataclass(frozen=True)
+class Order:
+    """What to install, and what the installation must know of the rest of the check."""
+
+    installation: Installation
+    namespace: str
+    targets: Sequence[str]
+    has_steps: bool
+    recovery_timeout_s: float
+
+
 class NoPods(Exception):
     """The application has no pods, because the operators that would create them are missing."""
 
@@ -44,20 +54,19 @@ class NoPods(Exception):
 class Installed:
     """An application on a temporary cluster, from before its installation. Its methods raise Interrupted."""
 
-    def __init__(self, cluster: TemporaryCluster, options: CheckOptions, result: CheckResult) -> None:
-        assert options.installation
-        self._installation: Installation = options.installation
-        self._cluster, self._options, self._result = cluster, options, result
+    def __init__(self, cluster: TemporaryCluster, order: Order, logbook: Logbook) -> None:
+        self._installation = order.installation
+        self._cluster, self._order, self._logbook = cluster, order, logbook
         self.cluster = cluster.name
-        self.namespace = options.namespace
+        self.namespace = order.namespace
         self.targets: Sequence[str] = ()
         self.upgrades: Sequence[Sequence[str]] = ()
         self.objects: Sequence[JsonObject] = ()
         """The rendered objects of the namespace that is checked."""
         self.values: dict[str, str] = {}
         """What the commands of `--setup` have handed over."""
-        self.options_for_copy = options
-        """The options for a further cluster, which read this one's copies of what was piped."""
+        self.order_for_copy = order
+        """That for a further cluster, which reads this one's copies of what was piped."""
         self.copies = InputCopies(cluster.directory)
         self._running = contextlib.AsyncExitStack()
         """What lasts as long as one start of the cluster."""
@@ -68,28 +77,25 @@ class Installed:
     async def install(self) -> None:
         """Start the cluster, install the application and set it up. Raises UserError, ApiError or NoPods."""
         installation, cluster = self._installation, self._cluster
-        setup.validate_setup(self._options)
         # The nodes of a cluster that is kept go on using what they mount.
         mounted = Path(Layout(cluster.name).log_dir, ".mounts") if installation.is_kept else cluster.directory
         mounted.mkdir(mode=0o700, exist_ok=True)
         access = OutboundAccess(installation.allowed_hosts) if installation.has_uplink else None
         copied = await asyncio.to_thread(self.copies.copy_installation, installation)
-        self.options_for_copy = replace(self._options, installation=replace(copied, is_kept=False))
+        self.order_for_copy = replace(self._order, installation=replace(copied, is_kept=False))
         sources = await asyncio.to_thread(Sources, copied, self.namespace, cluster.directory)
         known_secrets.learn_objects(sources.objects)
         self._reject_early(sources)
         given = await asyncio.to_thread(images.GivenImages, copied.images, mounted)
         if sources.is_complete:
-            for text in given.check_uses(sources.objects, has_steps=bool(self._options.steps)):
+            for text in given.check_uses(sources.objects, has_steps=self._order.has_steps):
                 cluster.progress.say(text)
         for each in await asyncio.to_thread(leftovers.remove_leftovers):
             cluster.progress.say(f"Removed the cluster {each}, which a killed run had left")
-        (shared := mounted / "volumes").mkdir()
         mounts = [*given.prepare_mounts(), *([access.prepare_mount(mounted)] if access else [])]
-        mounts.append({"from": str(shared), "to": SHARED_DIRECTORY})
         for number in itertools.count(1):
             await cluster.start(shape := Shape.choose(sources.inventory), installation, mounts)
-            installer = await self._connect(sources, access, given, shared)
+            installer = await self._connect(sources, access, given)
             cluster.progress.say(f"Installing {', '.join(installation.locations)}")
             try:
                 await installer.install(shape, may_restart=number < MAX_STARTS)
@@ -99,10 +105,10 @@ class Installed:
                 await self._running.aclose()
                 await cluster.remove()
             finally:
-                self._result.stand_ins = [*shape.nodes.describe(), *map(str, installer.provider.provided)]
+                self._logbook.stand_ins = [*shape.nodes.describe(), *map(str, installer.provider.provided)]
         await asyncio.to_thread(known_secrets.load_names, cluster.name)
         given.delete_archives()
-        self._running.callback(lambda: self._result.doubts.extend(given.list_doubts()))
+        self._running.callback(lambda: self._logbook.doubts.extend(given.list_doubts()))
         self._take_stock(sources, installer)
         if installation.setups:
             await installer.settling.await_pods()
@@ -113,23 +119,21 @@ class Installed:
         if sources.is_complete:
             sources.list_additions()
             has_custom = any(group_of(each) not in BUILTIN_GROUPS for each in sources.objects)
-            if not (self._options.targets or sources.list_workloads() or has_custom):
+            if not (self._order.targets or sources.list_workloads() or has_custom):
                 raise FaultError(self._describe_emptiness())
             sources.choose_namespace()
 
     def _describe_emptiness(self) -> str:
         return f"{self._installation.locations[0]} has no Deployment, StatefulSet or DaemonSet; name the target too"
 
-    async def _connect(
-        self, sources: Sources, access: OutboundAccess | None, given: images.GivenImages, shared: Path
-    ) -> Installer:
+    async def _connect(self, sources: Sources, access: OutboundAccess | None, given: images.GivenImages) -> Installer:
         """Prepare a cluster that has just started, and return what installs on it."""
         cluster, stack = self._cluster, self._running
         self._client = client = await stack.enter_async_context(FaultObjects.of_cluster(cluster.name).connect())
         stack.callback(self.stop_recording)
         await asyncio.to_thread(self._recording.enter_context, recording.hold(Layout(cluster.name)))
         if access:
-            await stack.enter_async_context(access.restrict(cluster.name, self._result, cluster.progress))
+            await stack.enter_async_context(access.restrict(cluster.name, self._logbook, cluster.progress))
         local = await given.find_local_images(sources.objects)
         if given.archives or local:
             cluster.progress.say(f"Loading {', '.join([*self._installation.images, *local])}")
@@ -138,28 +142,29 @@ class Installed:
             except FaultError as error:  # A busy machine's containerd may not respond in time.
                 raise machine.blame_machine(str(error)) if machine.is_overloaded() else error from None
             await stack.enter_async_context(given.watch(client))
-        self._installer = Installer(cluster, client, sources, shared, self._options.recovery_timeout_s)
+        shared = Path(Layout(cluster.name).shared_volumes_dir)
+        self._installer = Installer(cluster, client, sources, shared, self._order.recovery_timeout_s)
         return self._installer
 
     def _take_stock(self, sources: Sources, installer: Installer) -> None:
         """Choose the targets, and report what the cluster could not give them. Raises FaultError or NoPods."""
-        result, provided = self._result, installer.provider.provided
+        logbook, provided = self._logbook, installer.provider.provided
         self.namespace = (
-            self.namespace if self._options.targets and sources.uses(self.namespace) else sources.choose_namespace()
+            self.namespace if self._order.targets and sources.uses(self.namespace) else sources.choose_namespace()
         )
-        self.targets = self._options.targets or sources.list_targets(self.namespace)
+        self.targets = self._order.targets or sources.list_targets(self.namespace)
         self.objects = [
             each for each in sources.objects if (meta.namespace(each) or sources.namespace) == self.namespace
         ]
         charts = (each.chart for each in sources.parts if each.chart)
         self.upgrades = [sources.helm.build_command("upgrade", each, sources.namespace) for each in charts]
-        result.not_covered += providing.list_gaps(sources.inventory, provided)
+        logbook.not_covered += providing.list_gaps(sources.inventory, provided)
         if others := [
             f"{name}/{name_object(obj)}" for name, obj in sources.list_workloads() if name != self.namespace
         ]:
-            result.not_covered.append(f"{', '.join(others)}: the check targets only the namespace {self.namespace}")
+            logbook.not_covered.append(f"{', '.join(others)}: the check targets only the namespace {self.namespace}")
         doubts = providing.list_doubts(sources.inventory, provided)
-        result.doubts += doubts
+        logbook.doubts += doubts
         if not self.targets:
             raise NoPods if doubts else FaultError(self._describe_emptiness())
 
@@ -169,18 +174,18 @@ class Installed:
 
     async def explain(self, problem: str) -> str:
         """Return a problem with what the cluster shows about it, and save the evidence. This ends the check."""
-        result, cluster, lines = self._result, self._cluster, [problem]
-        if self._client and self._installer and self._installer.has_begun and result.report:
+        logbook, cluster, lines = self._logbook, self._cluster, [problem]
+        if self._client and self._installer and self._installer.has_begun and logbook.report:
             provided, is_kept = self._installer.provider.provided, self._installation.is_kept
             with contextlib.suppress(ApiError, TimeoutError):  # The first problem matters more.
                 lines += await diagnosis.diagnose(self._client, cluster.name, provided, is_kept=is_kept)
-            directory = f"{result.report.removesuffix('.html')}-{cluster.name}"
+            directory = f"{logbook.report.removesuffix('.html')}-{cluster.name}"
             if failure := await diagnosis.save_evidence(cluster, directory):
                 cluster.progress.say(f"The logs and the recording could not be saved: {failure}")
             else:
-                result.evidence = directory
+                logbook.evidence = directory
         await self._running.aclose()  # This completes the list of refused connections.
-        return blame_refusals(self.copies.restore_names("\n".join(lines)), result.refused)
+        return blame_refusals(self.copies.restore_names("\n".join(lines)), logbook.refused)
 
     async def close(self) -> None:
         """Remove the cluster, or say how to use it if it is kept."""
@@ -191,7 +196,7 @@ class Installed:
             await self._running.aclose()
         finally:
             if self._installation.is_kept and self._installer and cluster.exists:
-                self._result.kept = cluster.name
+                self._logbook.kept = cluster.name
             else:
                 await cluster.remove()
 
@@ -208,36 +213,36 @@ def describe_kept(cluster: str) -> list[str]:
 
 @contextlib.asynccontextmanager
 async def install_on_temporary_cluster(
-    options: CheckOptions, result: CheckResult, stop: Interrupt, progress: Progress
+    order: Order, logbook: Logbook, stop: Interrupt, progress: Progress
 ) -> AsyncIterator[Installed]:
     """Start a cluster with the application, and remove it after the block. Raises UserError, NoPods or Interrupted.
 
-    By then, `result.refused` has the connections to the outside that were refused, and `result.doubts` the given
+    By then, `logbook.refused` has the connections to the outside that were refused, and `logbook.doubts` the given
     images that did not run.
     """
     with leftovers.reserve_cluster("check") as (name, directory), known_secrets.follow(name):
-        installed = Installed(TemporaryCluster(name, directory, stop, progress), options, result)
+        installed = Installed(TemporaryCluster(name, directory, stop, progress), order, logbook)
         try:
             try:
                 await installed.install()
             except (UserError, ApiError) as error:
                 if machine.find_trouble(error):
                     raise
-                raise FaultError(await explain_error(installed, result, error)) from None
+                raise FaultError(await explain_error(installed, logbook, error)) from None
             yield installed
         except (UserError, ApiError, OSError) as error:
             # This must come before the removal, which frees the disk.
             raise machine.find_trouble(error) or error from None
         finally:
             await installed.close()
-            if result.kept:
+            if logbook.kept:
                 for line in describe_kept(name):
                     progress.say(line)
 
 
-async def explain_error(installed: Installed, result: CheckResult, error: Exception) -> str:
+async def explain_error(installed: Installed, logbook: Logbook, error: Exception) -> str:
     """Return the message for an error that ends the check without a report."""
     text = await installed.explain(error.message if isinstance(error, ApiError) else str(error))
     if machine.is_overloaded():
         text += f"\nThis machine is also very busy: {machine.describe_load()}."
-    return f"{text}\nLogs and a recording: {result.evidence}" if result.evidence else text
+    return f"{text}\nLogs and a recording: {logbook.evidence}" if logbook.evidence else text

@@ -1,4 +1,4 @@
-"""Keeps the temporary cluster's pods from reaching the outside, and puts what was refused into the result."""
+"""Keeps the temporary cluster's pods from reaching the outside, and puts what was refused into the logbook."""
 
 import asyncio
 import contextlib
@@ -8,8 +8,8 @@ from pathlib import Path
 from argosy._base.files import atomic_file
 from argosy._base.host import real_host
 from argosy._base.tasks import background
-from argosy._faults.check.refusals import MAX_SHOWN
-from argosy._faults.check.result import CheckResult
+from argosy._faults.check.judging.refusals import MAX_SHOWN
+from argosy._faults.check.logbook import Logbook
 from argosy._faults.report.progress import Progress
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.fault import FaultError
@@ -35,8 +35,8 @@ class OutboundAccess:
         return {"from": str(drop_ins), "to": drop_in_dir("containerd"), "readOnly": True}
 
     @contextlib.asynccontextmanager
-    async def restrict(self, cluster: str, result: CheckResult, progress: Progress) -> AsyncIterator[None]:
-        """Refuse other connections from now on. `result.refused` is complete after the block. Raises FaultError."""
+    async def restrict(self, cluster: str, logbook: Logbook, progress: Progress) -> AsyncIterator[None]:
+        """Refuse other connections from now on. `logbook.refused` is complete after the block. Raises FaultError."""
         helper = HelperCall(cluster, "guard", allowed_hosts=self._allowed_hosts, key=self._key)
         reports = helper.read_results()
 
@@ -46,12 +46,12 @@ class OutboundAccess:
         async def follow() -> None:
             try:
                 while (refused := await read_report()) is not None:
-                    for each in [each for each in refused if each not in result.refused]:
-                        result.refused.append(each)
-                        if len(result.refused) <= MAX_SHOWN:
+                    for each in [each for each in refused if each not in logbook.refused]:
+                        logbook.refused.append(each)
+                        if len(logbook.refused) <= MAX_SHOWN:
                             progress.say(f"Refused a connection to {each}, which no --allow-host names")
             except FaultError as error:
-                result.doubts.append(f"image pulls and lookups of outside names stopped working: {error}")
+                logbook.doubts.append(f"image pulls and lookups of outside names stopped working: {error}")
 
         with contextlib.ExitStack() as stack:
             stack.callback(helper.stop)

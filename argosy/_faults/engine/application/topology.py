@@ -17,6 +17,14 @@ from argosy._kube.objects.times import parse_rfc3339
 from argosy._kube.objects.types import JsonObject
 
 DNS_PORT: Final = 53
+_SHORT_NAMES: Final = {
+    "deploy": "deployment",
+    "sts": "statefulset",
+    "ds": "daemonset",
+    "rs": "replicaset",
+    "po": "pod",
+    "svc": "service",
+}
 
 
 @dataclass(frozen=True)
@@ -62,6 +70,12 @@ class Topology:
     """What is not covered of a workload, with the reason."""
     singletons: Mapping[str, Collection[str]] = field(default_factory=dict)
     """The requests that need each of the workloads that the user has declared singletons."""
+    routed: Sequence[str] = ()
+    """The target's workloads to which an Ingress or a Gateway leads."""
+    certificates: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The target's workloads that mount each Secret with a certificate, by the Secret's name."""
+    idle: Mapping[str, JsonObject] = field(default_factory=dict)
+    """The target's workloads that may have no pods: Jobs, CronJobs and those without replicas."""
 
     def find(self, name: str) -> Dependency | None:
         """Return the dependency with this name."""
@@ -71,6 +85,11 @@ class Topology:
         """Say why replacing the pods of one of the `others` may lose data, which only a temporary cluster allows."""
         own = (each for each in self.dependencies if each.workload == workload and workload in self.others)
         return next((self.losses.get(each.name) for each in own), None)
+
+    @property
+    def stateless(self) -> list[str]:
+        """The workloads whose pods may be replaced, and have nothing to lose."""
+        return [*self.components, *(each for each in self.others if not self.find_risk(each))]
 
     def list_affected(self, dependency: Dependency) -> set[str]:
         """Return the target's workloads that use a dependency, directly or through others."""
@@ -85,10 +104,19 @@ class Topology:
         return sorted({*self.components, *self.others, *(user for each in self.dependencies for user in each.users)})
 
 
+def is_named(workload: str, word: str) -> bool:
+    """Return whether a word such as `api`, `deploy/api` or `Deployment.apps/api` names a workload or a Service."""
+    (kind, _, name), (wanted, _, wanted_name) = workload.rpartition("/"), word.lower().rpartition("/")
+    wanted = wanted.partition(".")[0]
+    return name.lower() == wanted_name and (not wanted or kind in (wanted, wanted[:-1], _SHORT_NAMES.get(wanted)))
+
+
 def is_called(dependency: Dependency, word: str) -> bool:
     """Return whether a user could mean this dependency by a word, which may also name its workload or Service."""
-    names = (dependency.name, *dependency.workloads, *dependency.services, *dependency.addresses)
-    return word.lower().rpartition("/")[2] in {each.rpartition("/")[2] for each in names if each}
+    services = (f"service/{each.rpartition('/')[2]}" for each in dependency.services)
+    return any(
+        is_named(each, word) for each in (dependency.name, *dependency.workloads, *services, *dependency.addresses)
+    )
 
 
 def learn_topology(survey: Survey, optional: Sequence[str] = ()) -> Topology:

@@ -4,10 +4,14 @@ from typing import Final
 
 from argosy._faults.engine.application.observer import read_cpu_times
 from argosy._faults.engine.bench import Bench
+from argosy._faults.engine.causes.events import explain_burst
+from argosy._faults.engine.causes.explain import build_scene
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
-from argosy._faults.engine.evidence import Category, Evidence, Outage
+from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Outage
 from argosy._faults.engine.holding import hold_outage
-from argosy._faults.engine.judges.bursts import judge_burst
+from argosy._faults.engine.judges.bursts import BurstFacts, judge_burst
+from argosy._faults.engine.judges.judgement import first_of
+from argosy._faults.engine.judges.readiness import judge_readiness_under_load
 from argosy._faults.engine.traffic.sending import BURST_IN_FLIGHT, Burst
 
 LEAST_S: Final = 10.0
@@ -18,7 +22,6 @@ def _find_obstacle(bench: Bench, _evidence: Evidence) -> str | None:
 
 
 async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
-    evidence.outage = Outage.BURST
     evidence.text = f"sent up to {BURST_IN_FLIGHT} requests at once"
     shares: list[float] = []
     bursts: list[Burst] = []
@@ -32,8 +35,16 @@ async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     affected = [each for each in {*bench.topology.targets, *bench.topology.clients} if not each.startswith("job/")]
     count = await hold_outage(bench, evidence, [begin], affected, LEAST_S)
     evidence.text += f", {count} in all"
-    evidence.cpu_use = max(shares)
-    evidence.is_weak = not bursts[0].was_strong
+    evidence.own = BurstFacts(cpu_use=max(shares), is_weak=not bursts[0].was_strong)
+
+
+def _explain(evidence: Evidence, failure: Failure, usual: list[Cause]) -> list[Cause]:
+    return list(explain_burst(build_scene(evidence), failure.pods)) or usual
+
+
+def _list_tested(evidence: Evidence) -> set[str]:
+    """Return only the servers, because the burst watches all pods but its requests reach only some."""
+    return evidence.list_hit_workloads() & {workload for each in evidence.serving.values() for workload in each}
 
 
 BURST: Final = Disturbance(
@@ -44,7 +55,11 @@ BURST: Final = Disturbance(
         Subject.APPLICATION,
         order=75,  # A node may give up following a busy pod's connections, so the rollout's new pods come next.
         action=_run_scenario,
-        judges=(judge_burst,),
+        judges=(first_of(judge_burst, judge_readiness_under_load),),
         precondition=_find_obstacle,
+        outage=Outage("had a burst of requests", ending="the burst had ended"),
+        facts=BurstFacts,
+        explain=_explain,
+        list_tested=_list_tested,
     ),
 )

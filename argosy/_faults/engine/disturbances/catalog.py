@@ -5,21 +5,24 @@ keep their schedules, so never reorder the kinds.
 
 `argosy check` sorts by `Scenario.order` instead. The faults of dependencies come first, because they tell which
 requests a lost node may excuse. Nodes are lost while the pods are still where they were installed, and the rollout
-spreads the pods again after the drain.
+spreads the pods again after the drain. The experiments that leave the application broken come last.
 """
 
 from typing import Final
 
 from argosy._faults.engine.disturbances import (
     burst,
+    certificate_renewal,
     chart_upgrade,
     cold_start,
     corruption,
+    cron_jobs,
     deletion,
     dependency_replacement,
     dns,
     drain,
     dropped_connections,
+    idle_connections,
     kubernetes_upgrade,
     node_loss,
     operator_kill,
@@ -64,4 +67,7 @@ DISTURBANCES: Final = (
     dropped_connections.DROPPED_CONNECTIONS,
     restart_all.RESTART_ALL,
     chart_upgrade.CHART_UPGRADE,
+    idle_connections.IDLE_CONNECTIONS,
+    certificate_renewal.CERTIFICATE_RENEWAL,
+    cron_jobs.CRON_JOB_HANG,
 )

@@ -9,6 +9,8 @@ from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Dependency, Evidence, Outage
 from argosy._faults.engine.holding import LEAST_OUTAGE_S, REFUSAL_S, REFUSE, choose_length_s, prepare_faults
 from argosy._faults.engine.judges import outages
+from argosy._faults.engine.judges.judgement import first_of
+from argosy._faults.engine.judges.readiness import judge_readiness_at_start
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.types import JsonObject
 
@@ -16,7 +18,6 @@ from argosy._kube.objects.types import JsonObject
 async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     dependency = evidence.dependency
     assert dependency is not None
-    evidence.outage = Outage.DOWN
     # The only pod of a backend stays, because it might take data with it that later scenarios need.
     backends = {each.workload for each in bench.topology.dependencies}
     replaceable = {*bench.topology.components, *(set(bench.topology.others) - backends)}
@@ -94,6 +95,7 @@ COLD_START: Final = Disturbance(
         Subject.DEPENDENCY,
         order=90,
         action=_run_scenario,
-        judges=(outages.judge_new_pods,),
+        judges=(first_of(outages.judge_new_pods, judge_readiness_at_start),),
+        outage=Outage("was down"),
     ),
 )

@@ -33,7 +33,7 @@ TEMPORARY_GRACE_S: Final = 10
 
 async def _restart(bench: Bench, evidence: Evidence) -> None:
     """Delete one pod after another, as a rollout or a drain does."""
-    old = await _prepare(bench, evidence, Outage.RESTARTED)
+    old = await _prepare(bench, evidence)
     for pod in old.pods:
         await bench.delete([pod])
         await _wait_for_end(bench, [pod])
@@ -44,7 +44,7 @@ async def _restart(bench: Bench, evidence: Evidence) -> None:
 
 
 async def _move(bench: Bench, evidence: Evidence) -> None:
-    old = await _prepare(bench, evidence, Outage.MOVED)
+    old = await _prepare(bench, evidence)
     assert evidence.dependency is not None
     if meta.spec(old.pods[0]).get("hostNetwork"):
         raise NotCovered("it has its node's address")
@@ -66,7 +66,7 @@ async def _move(bench: Bench, evidence: Evidence) -> None:
     await _conclude(bench, evidence)
 
 
-async def _prepare(bench: Bench, evidence: Evidence, outage: Outage) -> Group:
+async def _prepare(bench: Bench, evidence: Evidence) -> Group:
     """Return the pods to replace. Raises NotCovered, above all if that could cost the user data."""
     dependency = evidence.dependency
     assert dependency is not None
@@ -78,7 +78,6 @@ async def _prepare(bench: Bench, evidence: Evidence, outage: Outage) -> Group:
     if loss and (not bench.settings.is_temporary or dependency.workload.startswith("pod/")):
         remedy = "" if bench.settings.is_temporary else "; check the chart with -f"
         raise NotCovered(f"deleting its pod could lose data, because {loss}{remedy}")
-    evidence.outage = outage
     evidence.data_at_risk = loss
     evidence.hit = [meta.name(pod) for pod in bench.observer.list_pods(bench.topology.list_affected(dependency))]
     await bench.read_facts(evidence)
@@ -142,6 +141,8 @@ RESTART: Final = Disturbance(
         order=95,
         action=_restart,
         judges=outages.JUDGES,
+        outage=Outage("was restarting", replaces_pods=True),
+        awaits_version=True,  # A dependency too may read what a step has changed only at its next start.
         precondition=skip_unused,
         is_lasting=_is_lasting,
     ),
@@ -155,6 +156,7 @@ MOVE: Final = Disturbance(
         order=100,
         action=_move,
         judges=(outages.allow_restarts, judge_recovery),
+        outage=Outage("was being replaced", replaces_pods=True),
         precondition=skip_unused,
         is_lasting=_is_lasting,
     ),

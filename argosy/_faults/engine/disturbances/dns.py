@@ -13,7 +13,6 @@ from argosy._faults.engine.learnt import Lesson
 
 async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     topology = bench.topology
-    evidence.outage = Outage.DNS
     evidence.text = "lookups failed"
     groups = bench.list_groups(topology.clients)
     faults = [functools.partial(bench.chaos.pod.dns_error, each.workload, **build_options(bench)) for each in groups]
@@ -33,5 +32,6 @@ DNS_FAILURE: Final = Disturbance(
         order=20,
         action=_run_scenario,
         judges=outages.JUDGES,
+        outage=Outage("failed", name="DNS", hinders_calls=True, fails_lookups=True),
     ),
 )

@@ -22,7 +22,6 @@ DROP_OPEN: Final[JsonObject] = {"partition": {"openOnly": True}}
 async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     dependency = evidence.dependency
     assert dependency is not None
-    evidence.outage = Outage.DROPPED
     evidence.text = "dropped the packets of its open connections"
     evidence.hit = [meta.name(pod) for pod in bench.observer.list_pods(bench.topology.list_affected(dependency))]
     await bench.read_facts(evidence)
@@ -49,5 +48,6 @@ DROPPED_CONNECTIONS: Final = Disturbance(
         action=_run_scenario,
         judges=(outages.allow_restarts, judge_recovery),
         precondition=skip_unused,
+        outage=Outage("had lost its open connections", ending="the connections were lost", forgets_connections=True),
     ),
 )

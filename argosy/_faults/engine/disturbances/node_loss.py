@@ -124,11 +124,13 @@ def _are_back(bench: Bench, names: set[str]) -> bool:
     return all(conditions.is_true(each, "Ready") for each in nodes) and placement.UNREACHABLE_TAINT not in taints
 
 
-def _build(name: str, order: int, *, is_zone: bool) -> Disturbance:
+def _build(name: str, order: int, *, is_zone: bool, covers: tuple[Disturbance, ...] = ()) -> Disturbance:
     goal = "the other replicas must keep serving, and errors must end once Kubernetes has noticed"
     action = functools.partial(_lose_nodes, is_zone=is_zone)
-    return Disturbance(Category.LOSS, Scenario(name, goal, Subject.PLACE, order, action, losses.JUDGES))
+    return Disturbance(
+        Category.LOSS, Scenario(name, goal, Subject.PLACE, order, action, losses.JUDGES, covers=covers)
+    )
 
 
-ZONE_LOSS: Final = _build("zone-loss", 30, is_zone=True)
 NODE_LOSS: Final = _build("node-loss", 40, is_zone=False)
+ZONE_LOSS: Final = _build("zone-loss", 30, is_zone=True, covers=(NODE_LOSS,))

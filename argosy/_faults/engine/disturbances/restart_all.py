@@ -9,9 +9,11 @@ from argosy._diagnosis.why.rules.phrases import pluralize
 from argosy._faults.engine.application.groups import Group
 from argosy._faults.engine.application.patience import measure_start_s
 from argosy._faults.engine.bench import Bench
+from argosy._faults.engine.causes.events import explain_circular_wait
+from argosy._faults.engine.causes.explain import build_scene
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.disturbances.dependency_replacement import find_unused_pvc
-from argosy._faults.engine.evidence import Category, Evidence, Outage
+from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Outage
 from argosy._faults.engine.judges.recovery import judge_recovery
 from argosy._kube.objects import conditions, meta
 
@@ -23,13 +25,12 @@ def _find_obstacle(bench: Bench, _evidence: Evidence) -> str | None:
 async def _list_replaceable(bench: Bench) -> list[Group]:
     """Return the target's workloads, without those that might lose data or would not return."""
     topology = bench.topology
-    stateless = {*topology.components, *(each for each in topology.others if not topology.find_risk(each))}
     durable = {
         name for each in topology.dependencies if not topology.losses.get(each.name) for name in each.workloads
     }
     return [
         each
-        for each in bench.list_groups(stateless | (durable & set(topology.targets)))
+        for each in bench.list_groups(set(topology.stateless) | (durable & set(topology.targets)))
         if meta.controller_of(each.pods[0])
         and not each.describe_own_data()
         and not await find_unused_pvc(bench, each)
@@ -41,7 +42,6 @@ async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     old = [pod for each in groups for pod in each.pods]
     workloads = [each.workload for each in groups]
     staying = sorted(set(bench.topology.targets) - set(workloads))
-    evidence.outage = Outage.ALL_RESTARTED
     evidence.text = f"replaced {pluralize(len(old), 'pod')}" + (f", but not {', '.join(staying)}" if staying else "")
     if not old:
         evidence.gap = "each of its pods could lose data"
@@ -69,6 +69,10 @@ async def _await_starts(bench: Bench, workloads: list[str], wanted: int, patienc
         most = max(most + 1, count_ready())
 
 
+def _explain(evidence: Evidence, _failure: Failure, usual: list[Cause]) -> list[Cause]:
+    return list(explain_circular_wait(build_scene(evidence), evidence)) or usual
+
+
 RESTART_ALL: Final = Disturbance(
     Category.OUTAGE,
     Scenario(
@@ -79,5 +83,7 @@ RESTART_ALL: Final = Disturbance(
         action=_run_scenario,
         judges=(judge_recovery,),
         precondition=_find_obstacle,
+        outage=Outage("was restarting as a whole", ending="the new pods had started"),
+        explain=_explain,
     ),
 )

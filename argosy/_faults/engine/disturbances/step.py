@@ -14,7 +14,8 @@ from argosy._faults.engine.changes.commands import TERMINATION_S
 from argosy._faults.engine.changes.operator_status import Unfinished, list_unfinished
 from argosy._faults.engine.changes.restart_requests import describe_hold
 from argosy._faults.engine.changes.runner import ChangeRunner, StepFailed
-from argosy._faults.engine.disturbance import ALL, Disturbance, Kind, Scenario, Subject
+from argosy._faults.engine.disturbance import ALL, Disturbance, Kind, Phase, Scenario, Subject
+from argosy._faults.engine.disturbances.rollout import ROLLOUT
 from argosy._faults.engine.evidence import Category, Evidence
 from argosy._faults.engine.judges import changes
 from argosy._faults.engine.under_traffic import prepare_change, run_change
@@ -205,7 +206,11 @@ STEP: Final = Disturbance(
         order=1,
         action=_run_scenario,
         judges=changes.JUDGES,
-        is_lasting=lambda _topology, _subject: True,
+        makes_version=True,
+        # What it has changed may affect only the next pod to start.
+        then=(Phase(ROLLOUT, lambda topology: topology.stateless),),
+        trial_with=ROLLOUT,
+        has_changed_objects=lambda _evidence: True,
     ),
     Kind("step", "run step", 0, 10, change=_run_users_step, first=ALL, later=(), spans_targets=True),
 )

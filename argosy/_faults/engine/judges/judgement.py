@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy._faults.engine.evidence import Evidence, Failure
+from argosy._faults.engine.evidence import Cause, Evidence, Failure
 
 BUSY: Final = "this machine was too busy to judge"
 
@@ -23,6 +23,10 @@ class Judgement[Finding]:
     """What a pass would not show, although that is nobody's fault."""
     is_busy: bool = False
     """Whether a doubt comes from the load on this machine, so that another run may do better."""
+    risks: Sequence[Cause] = ()
+    """The weaknesses that did no harm this time."""
+    notes: Sequence[str] = ()
+    """What the user should know, although it counts for nothing."""
 
 
 type Judge = Callable[[Evidence], Judgement[Failure]]
@@ -37,6 +41,8 @@ def combine[Finding](judgements: Iterable[Judgement[Finding]]) -> Judgement[Find
         [text for each in parts for text in each.covered],
         [gap for each in parts for gap in each.gaps],
         any(each.is_busy for each in parts),
+        [risk for each in parts for risk in each.risks],
+        [note for each in parts for note in each.notes],
     )
 
 

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable
 from typing import Final
 
 from argosy._diagnosis.traffic.scene import is_selected
-from argosy._faults.engine.evidence import CommandRun, Evidence, Failure, Symptom
+from argosy._faults.engine.evidence import Evidence, Failure, Symptom
 from argosy._faults.engine.judges.affinity import is_pinned_to_loss
 from argosy._faults.engine.judges.judgement import Judgement, first_of
 from argosy._faults.engine.judges.recovery import judge_recovery
@@ -43,7 +43,7 @@ def judge_survivors(evidence: Evidence) -> Judgement[Failure]:
     # The fault takes a moment to be in effect everywhere.
     sent = evidence.list_sent(evidence.fault_s + 1.0, evidence.noticed_s or evidence.healed_s)
     # One failed request fails a command's whole run.
-    for name in sorted({each.name for each in sent if not isinstance(each, CommandRun)} - set(evidence.excused)):
+    for name in sorted({each.name for each in sent if not each.is_command} - set(evidence.excused)):
         own = [each for each in sent if each.name == name]
         if len(own) < MIN_CONCLUSIVE or not all(each.has_failed for each in own):
             continue

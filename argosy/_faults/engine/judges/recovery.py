@@ -1,38 +1,21 @@
 """Judges whether errors have ended once their reason had gone, after a loss as well as after an outage."""
 
 from collections.abc import Sequence
-from typing import Final
 
-from argosy._faults.engine.evidence import Evidence, Failure, Outage, Request, Symptom
+from argosy._faults.engine.evidence import Evidence, Failure, Request, Symptom
 from argosy._faults.engine.judges.judgement import Judgement
 from argosy._faults.engine.judges.requests import MAX_QUIET_S, describe_losses, list_failed
-
-_EVENTS: Final[dict[Outage | None, str]] = {
-    Outage.DROPPED: "the connections were lost",
-    Outage.BURST: "the burst had ended",
-    Outage.ALL_RESTARTED: "the new pods had started",
-}
 
 
 def judge_recovery(evidence: Evidence) -> Judgement[Failure]:
     """Allow errors until Kubernetes has noticed a loss or the fault is healed, and require them to end then."""
     sent = [each for each in evidence.list_sent() if each.name not in evidence.excused]
-    since_s = evidence.noticed_s or evidence.healed_s
+    since_s, outage = evidence.noticed_s or evidence.healed_s, evidence.outage
     if evidence.has_recovered:
-        return Judgement(
-            covered=[
-                _describe_errors(
-                    sent,
-                    since_s,
-                    "Kubernetes noticed" if evidence.noticed_s else _EVENTS.get(evidence.outage, "it returned"),
-                )
-            ]
-        )
-    event = (
-        "Kubernetes had noticed"
-        if evidence.noticed_s
-        else _EVENTS.get(evidence.outage, f"{evidence.subject or 'DNS'} had returned")
-    )
+        event = "Kubernetes noticed" if evidence.noticed_s else outage.ending or "it returned"
+        return Judgement(covered=[_describe_errors(sent, since_s, event)])
+    returned = outage.ending or f"{evidence.subject or outage.name} had returned"
+    event = "Kubernetes had noticed" if evidence.noticed_s else returned
     after = [each for each in sent if each.sent_s > since_s]
     last_s = max((each.sent_s for each in after), default=since_s)
     # Earlier errors may have ended in time, while only a pod's readiness is missing.

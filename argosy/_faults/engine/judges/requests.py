@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
-from argosy._faults.engine.evidence import CommandRun, Request
+from argosy._faults.engine.evidence import Request
 
 MIN_CONCLUSIVE: Final = 40
 """So many requests are all but certain to have reached every replica."""
@@ -23,7 +23,7 @@ def describe_losses(failed: Sequence[Request], sent: Sequence[Request]) -> str:
     """Say how many requests failed and how, as in `3 of 90 requests failed (2 HTTP 502, 1 timed out)`."""
     errors = Counter(each.error for each in failed).most_common(3)
     reasons = errors[0][0] if len(errors) == 1 else ", ".join(f"{count} {error}" for error, count in errors)
-    if all(isinstance(each, CommandRun) for each in failed):
+    if all(each.is_command for each in failed):
         names = sorted({each.name for each in failed})
         runs = sum(each.name in names for each in sent)
         return f"{len(failed)} of {runs} runs of {' and '.join(names)} failed ({reasons})"
@@ -32,12 +32,12 @@ def describe_losses(failed: Sequence[Request], sent: Sequence[Request]) -> str:
 
 def are_enough(requests: Sequence[Request], least: int) -> bool:
     """Return whether there are so many requests, or the run of a command, which stands for many."""
-    return len(requests) >= least or any(isinstance(each, CommandRun) for each in requests)
+    return len(requests) >= least or any(each.is_command for each in requests)
 
 
 def quote_output(failed: Iterable[Request]) -> str:
     """Return the lines to append to a text about these failures: the end of the last failed run's output, if any."""
-    for run in [each for each in failed if isinstance(each, CommandRun) and each.output][-1:]:
+    for run in [each for each in failed if each.is_command and each.output][-1:]:
         return textwrap.indent(
             f"\nThe output of {run.name} ended with:\n{textwrap.indent(run.output, '    ')}", " " * 6
         )

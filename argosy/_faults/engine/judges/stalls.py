@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from argosy._faults.engine.evidence import CommandRun, Evidence, Failure, Request, Symptom
+from argosy._faults.engine.evidence import Evidence, Failure, Request, Symptom
 from argosy._faults.engine.judges.judgement import Judgement, blame_load
 
 MAX_LONGER_S: Final = 5.0
@@ -39,7 +39,7 @@ def judge_stalls(evidence: Evidence, excused: Iterable[tuple[float, float]] = ()
 def list_pauses(requests: Iterable[Request], name: str) -> list[Pause]:
     """Return the times between the answers to a request, as far as one was waiting for its answer."""
     # A command's runs differ in length, and its own thresholds judge how long its requests take.
-    own = (each for each in requests if each.name == name and not isinstance(each, CommandRun))
+    own = (each for each in requests if each.name == name and not each.is_command)
     answered = sorted(own, key=lambda each: each.ended_s)
     pauses = []
     for at, (earlier, later) in enumerate(pairwise(answered), 1):

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from argosy._faults.engine.evidence import Evidence, Failure, Symptom
+from argosy._faults.engine.evidence import Category, Evidence, Failure, Symptom
 from argosy._faults.engine.judges.crashes import is_crash_looping
 from argosy._faults.engine.judges.durability import judge_writes
 from argosy._faults.engine.judges.judgement import Judge, Judgement, blame_load, combine
@@ -13,10 +13,13 @@ from argosy._faults.engine.judges.workers import judge_exchanges
 
 MAX_STALL_S: Final = 2.0
 MAX_BURST_S: Final = 5.0
+_SHORTENED: Final = "--outage has shortened the faults, so a program or probe that gives up later goes unnoticed"
 
 
 def judge(evidence: Evidence, judges: Iterable[Judge]) -> Judgement[Failure]:
     """Return the judgement on one run of a scenario. A finding outranks a doubt, and a doubt a gap."""
+    if evidence.category is Category.EXPERIMENT:
+        return combine([_judge_action(evidence), *(each(evidence) for each in judges)])
     if loss := explain_lost_data(evidence):  # No application comes through that.
         return Judgement(gaps=[loss])
     judgement = combine([_judge_action(evidence), *(each(evidence) for each in judges), judge_writes(evidence)])
@@ -40,7 +43,11 @@ def _judge_action(evidence: Evidence) -> Judgement[Failure]:
     """Pass on what the action itself has found out about its effect."""
     if not (evidence.fault_s and evidence.healed_s):
         return Judgement(doubts=[evidence.doubt or "the scenario did not record when it acted"])
-    return Judgement(doubts=[evidence.doubt] if evidence.doubt else [], gaps=[evidence.gap] if evidence.gap else [])
+    return Judgement(
+        doubts=[evidence.doubt] if evidence.doubt else [],
+        gaps=[evidence.gap] if evidence.gap else [],
+        notes=[_SHORTENED] if evidence.usual_length_s else [],
+    )
 
 
 def _judge_end(evidence: Evidence) -> Judgement[Failure]:

@@ -7,12 +7,11 @@ from typing import Final
 
 from argosy._base.errors import describe_error
 from argosy._base.host import real_host
-from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.traffic.samples import Outcome, Via
 from argosy._faults.engine.changes.command_keeper import TERMINATION_S
-from argosy._faults.engine.changes.commands import UserCommand, format_step, parse_command
+from argosy._faults.engine.changes.commands import UserCommand, parse_command
 from argosy._faults.engine.changes.running import Failure
-from argosy._faults.engine.evidence import CommandRun, Request
+from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Traffic
 from argosy._faults.engine.traffic.ledger import Ledger
 from argosy._faults.engine.traffic.network.commands import CommandHost, Run, limit_run_s
@@ -41,10 +40,6 @@ class Command:
         return _Runs(
             CommandHost(pace.cluster, pace.namespace, self.command.words, {}, is_repeated=True), name, on_sample
         )
-
-    def format_for_replay(self, _given: GivenValues) -> str:
-        """Return it with placeholders for the values that may be secret."""
-        return format_step(self.command.words)
 
 
 class _Runs:
@@ -82,7 +77,16 @@ class _Runs:
             outcome = Outcome.TIMED_OUT if failure.has_timed_out else Outcome.UNEXPECTED
             ending, output = failure.ending, failure.output
         self._on_sample(
-            CommandRun(self._name, run.begun_s, length_s, ending, outcome=outcome, via=Via.SERVICE, output=output)
+            Request(
+                self._name,
+                run.begun_s,
+                length_s,
+                ending,
+                outcome=outcome,
+                via=Via.SERVICE,
+                is_command=True,
+                output=output,
+            )
         )
         # This follows the sample, because whoever stops waiting then looks for it.
         if not self._has_passed:

@@ -1,13 +1,11 @@
 """A request with `{key}`, together with the requests of `--eventually`, which must come to succeed for each key."""
 
 import contextlib
-import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy._base.host import real_host
-from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.traffic import probed
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Traffic, Written
@@ -60,10 +58,6 @@ class _Followed:
             flow = self.write.start_with_keys(pace, name, note)
             stack.callback(flow.stop)
             return _Flows(flow, [each.ledger for each in readers], stack.pop_all())
-
-    def format_for_replay(self, given: GivenValues) -> str:
-        reads = (f"{FLAG} {shlex.quote(each.format_for_replay(given))}" for each in self.reads)
-        return " ".join([self.write.format_for_replay(given), *reads])
 
 
 class _Reader:

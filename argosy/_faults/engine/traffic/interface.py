@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Protocol
 
-from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.traffic.ledger import Ledger
 
@@ -82,6 +81,3 @@ class Traffic(Protocol):
 
     def start(self, pace: Pace, name: str, on_sample: Callable[[Request], None]) -> Flow:
         """Begin to send it, and pass on each outcome under `name`. This may block. Raises FaultError."""
-
-    def format_for_replay(self, given: GivenValues, /) -> str:
-        """Return it as it was written, but with placeholders for the values that may be secret."""

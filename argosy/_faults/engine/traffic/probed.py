@@ -1,10 +1,9 @@
 """The requests that the traffic probe sends: HTTP, plain TCP connections, gRPC calls, WebSockets and streams."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.traffic.samples import ProbeSample
 from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Written
@@ -16,7 +15,6 @@ from argosy.deploy.faults.pods.probe_request import (
     STREAM,
     WEBSOCKET,
     ProbeRequest,
-    format_request,
     parse_request,
 )
 from argosy.deploy.faults.pods.probe_sender import KeyedSample, ProbeState
@@ -30,7 +28,7 @@ def parse(written: Written) -> Probed:
     request = parse_request(written.text, headers=written.headers, read=written.read_body)
     if request.method == GRPC:
         request = replace(request, descriptors=tuple(written.descriptors))
-    return Probed(request, written.text)
+    return Probed(request)
 
 
 @dataclass(frozen=True)
@@ -38,7 +36,6 @@ class Probed:
     """One request of the traffic probe."""
 
     request: ProbeRequest
-    text: str = field(compare=False, repr=False)
 
     def __str__(self) -> str:
         return str(self.request)
@@ -86,10 +83,6 @@ class Probed:
             keys=keys,
         )
         return ProbeFlow(probe)
-
-    def format_for_replay(self, given: GivenValues) -> str:
-        """Return it as it was written, but with placeholders for the values that may be secret."""
-        return format_request(self.text, given)
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from typing import Any, Final
 from argosy._base import yaml_io
 from argosy._base.errors import UserError, describe_error
 from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.check.file.accepted import FIRST_REASON, parse_findings
+from argosy._faults.check.judging.acceptance import FIRST_REASON, parse_findings
 from argosy._faults.check.options import FILE_OPTIONS, Installation, Source, schema
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, group
 from argosy._faults.check.options.parsing import read_flags

@@ -6,10 +6,9 @@ from typing import Final
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, count_replicas
 from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta, storage
+from argosy._kube.objects.storage import SHARED_VOLUMES_DIR
 from argosy._kube.objects.types import JsonObject
 
-SHARED_DIRECTORY: Final = "/var/lib/stand-in-volumes"
-"""Where all nodes have the same directory of the host."""
 MAX_SHARED_REPLICAS: Final = 50
 _PVC: Final = "PersistentVolumeClaim"
 _SHARED_MODES: Final = ("ReadWriteMany", "ReadOnlyMany")
@@ -78,6 +77,6 @@ def _provide_shared(inventory: Inventory, claim: Reference, spec: JsonObject, na
         "capacity": {"storage": dig(spec, "resources", "requests", "storage") or "1Gi"},
         "storageClassName": storage.LOCAL_PATH_CLASS if class_name is None else class_name,
         "claimRef": {"namespace": claim.namespace, "name": claim.name},
-        "hostPath": {"path": f"{SHARED_DIRECTORY}/{name}"},
+        "hostPath": {"path": f"{SHARED_VOLUMES_DIR}/{name}"},
     }
     yield StandIn.build("v1", Reference("PersistentVolume", name), "a directory that all nodes share", spec=volume)

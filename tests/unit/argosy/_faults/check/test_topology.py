@@ -3,7 +3,7 @@
 import pytest
 
 from argosy._diagnosis.pod_facts import Connections, Lookups, OpenConnections, PodFacts
-from argosy._faults.check.default_requests import list_candidates
+from argosy._faults.check.learning.default_requests import list_candidates
 from argosy._faults.check.options import CheckOptions
 from argosy._faults.check.planning import plan_stages
 from argosy._faults.engine.application.groups import Group, group_pods

@@ -1,23 +1,23 @@
 """Builds the objects and observations that the pure parts of `argosy check` read."""
 
 from argosy._diagnosis.traffic.samples import decode_samples
-from argosy._faults.check.planning import SCENARIOS
-from argosy._faults.engine.evidence import Evidence, Outage, PodTimeline, Request
+from argosy._faults.check.judging.attempts import Attempt, assess
+from argosy._faults.check.logbook import Run
+from argosy._faults.check.planning import SCENARIOS, Planned
+from argosy._faults.engine.disturbances.chart_upgrade import UpgradeFacts
+from argosy._faults.engine.evidence import Category, Evidence, PodTimeline, Request
+from argosy._faults.engine.judges.bursts import BurstFacts
+from argosy._faults.engine.needs import CallFacts
 from argosy._kube.objects.types import JsonObject
 
 NAME = "GET ingress/shop/"
-OUTAGES = {
-    "dependency-refuses": Outage.REFUSED,
-    "dependency-hangs": Outage.HUNG,
-    "dependency-slow": Outage.SLOW,
-    "dns-fails": Outage.DNS,
-    "dependency-restarts": Outage.RESTARTED,
-    "dependency-moves": Outage.MOVED,
-    "start-without-dependency": Outage.DOWN,
-    "connections-dropped": Outage.DROPPED,
-    "burst": Outage.BURST,
-    "restart-all": Outage.ALL_RESTARTED,
+OWN = {
+    CallFacts: CallFacts(has_missed=False),
+    BurstFacts: BurstFacts(cpu_use=0.0, is_weak=False),
+    UpgradeFacts: UpgradeFacts({}),
 }
+"""The usual facts of the scenarios that have their own."""
+UNDER_TRAFFIC = [name for name, each in SCENARIOS.items() if each.category is not Category.EXPERIMENT]
 PVC = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
 EMPTY_DIR = {"name": "scratch", "emptyDir": {}}
 
@@ -50,7 +50,7 @@ def service(name: str, ip: str = "10.96.0.1") -> JsonObject:
 
 def timeline(name: str, workload: str = "deployment/api", **fields) -> PodTimeline:
     usual = {"starts": [(0.0, "api")], "ready": [(0.0, True)], "endpoint": [(0.0, True)]}
-    return PodTimeline(name, workload, {}, **usual | fields)
+    return PodTimeline(name, workload, {"spec": {"containers": [{"name": "api"}]}}, **usual | fields)
 
 
 def request(name: str, sent_s: float, latency_s: float, error: str = "", pod: str = "", **fields) -> Request:
@@ -73,13 +73,15 @@ def evidence(kind: str, requests, pods=None, **fields) -> Evidence:
     pods = pods or [timeline("a"), timeline("b")]
     ordered = sorted(requests, key=lambda each: each.sent_s)
     usual = {"fault_s": 100.0, "healed_s": 110.0, "ended_s": 130.0, "endpoint_delay_s": 2.0}
-    return Evidence(
-        kind,
-        SCENARIOS[kind].category,
-        "db",
-        "default",
-        requests=ordered,
-        pods=pods,
-        outage=OUTAGES.get(kind),
-        **usual | fields,
-    )
+    return describe(kind, "default", requests=ordered, pods=pods, **usual | fields)
+
+
+def describe(kind: str, namespace: str, subject: str = "db", **fields) -> Evidence:
+    """Return evidence with what follows from its scenario."""
+    planned = SCENARIOS[kind]
+    usual = {"outage": planned.scenario.outage, "own": OWN.get(planned.scenario.facts)}
+    return Evidence(kind, planned.category, subject, namespace, **usual | fields)
+
+
+def assess_evidence(found: Evidence) -> Attempt:
+    return assess(Run(Planned(found.kind, found.subject), found.subject, found))

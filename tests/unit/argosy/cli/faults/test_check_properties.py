@@ -9,11 +9,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from argosy._faults.check.report import publish
 
 from argosy._diagnosis.recording import secret_values
 from argosy._diagnosis.recording.secret_values import SecretValue
 from argosy._faults.check.options import BY_FLAG, build_replay_command
-from argosy._faults.check.report import publish
 from argosy._faults.check.result import CheckResult
 from argosy._faults.report.console import Console
 from argosy.deploy.lifecycle.known_secrets import redact_output, redact_value

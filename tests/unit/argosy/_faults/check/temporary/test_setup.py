@@ -6,7 +6,8 @@ import pytest
 
 from argosy._diagnosis.recording.text_redaction import redact_text
 from argosy._faults.check.options import CheckOptions, Installation, Source, build_replay_command
-from argosy._faults.check.temporary.setup import fill_requests, read_values, validate_setup
+from argosy._faults.check.options.handed_over import fill_requests, validate_setup
+from argosy._faults.check.temporary.setup import read_values
 from argosy.deploy.faults.fault import FaultError
 
 

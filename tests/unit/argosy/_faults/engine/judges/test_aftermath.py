@@ -7,13 +7,21 @@ from types import SimpleNamespace
 import pytest
 
 from argosy._diagnosis.pod_facts import Connections, OpenConnections, PodFacts
-from argosy._faults.check.attempts import assess
-from argosy._faults.check.needs import measure_needs
-from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.engine.evidence import Dependency, Exchange, Exit, PodTimeline, Symptom
 from argosy._faults.engine.exchanges import Link, Tally, find_exchanges, read_use
 from argosy._faults.engine.judges.crashes import has_stayed_up, list_broken_additions
-from tests.unit.argosy._faults.engine.builders import NAME, evidence, pod, request, service, stream, timeline
+from argosy._faults.engine.needs import measure_needs
+from tests.unit.argosy._faults.engine.builders import (
+    NAME,
+    UNDER_TRAFFIC,
+    assess_evidence,
+    evidence,
+    pod,
+    request,
+    service,
+    stream,
+    timeline,
+)
 from tests.unit.argosy._faults.engine.judges.test_verdict import GOOD, judge, symptoms
 
 API, WORKER = "deployment/api", "deployment/worker"
@@ -136,7 +144,8 @@ def test_a_lasting_crash_loop_fails_even_on_a_busy_machine() -> None:
     fields = {"has_recovered": False, "trouble": "a is in CrashLoopBackOff", "is_overloaded": True}
     pods = [crashing(111, 115, 125), timeline("b")]
     found = evidence("pod-kill", GOOD, pods, hit=["a"], last_words={"a": "already running"}, **fields)
-    ((failure, (cause,)),) = assess(SCENARIOS["pod-kill"], found).failures
+    (finding,) = assess_evidence(found).findings
+    failure, (cause,) = finding.failure, finding.causes
     assert failure.symptom is Symptom.NOT_RECOVERED
     assert cause.text.endswith('exited with code 1, 3 times; it last logged "already running"')
     assert judge(found, pods=[crashing(111), timeline("b")]).is_busy
@@ -148,7 +157,7 @@ def test_a_container_that_crashed_again_must_outlive_that_run() -> None:
     assert [has_stayed_up(found, 115.0, each) for each in (124.0, 128.0)] == [False, True]
 
 
-@pytest.mark.parametrize("kind", SCENARIOS)
+@pytest.mark.parametrize("kind", UNDER_TRAFFIC)
 def test_no_scenario_passes_and_leaves_the_application_broken(kind: str) -> None:
     assert symptoms(evidence(kind, GOOD, trouble="a is not ready", gap="no request used it"))
 

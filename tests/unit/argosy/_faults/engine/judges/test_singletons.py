@@ -2,14 +2,12 @@
 
 import pytest
 
-from argosy._faults.check.attempts import assess
-from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.engine.application.groups import Group
 from argosy._faults.engine.application.singletons import find_singletons
 from argosy._faults.engine.application.topology import Survey, Topology
 from argosy._faults.engine.evidence import Dependency
 from argosy.deploy.faults.fault import FaultError
-from tests.unit.argosy._faults.engine.builders import NAME, evidence, stream, timeline
+from tests.unit.argosy._faults.engine.builders import NAME, assess_evidence, evidence, stream, timeline
 
 SINGLETON = {"deployment/api": [NAME]}
 INTERRUPTED = [*stream(97, 101), *stream(101, 106, "HTTP 503"), *stream(106, 130)]
@@ -17,7 +15,9 @@ INTERRUPTED = [*stream(97, 101), *stream(101, 106, "HTTP 503"), *stream(106, 130
 
 @pytest.fixture(autouse=True)
 def without_causes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("argosy._faults.check.attempts.find_causes", lambda *_: [])  # These pods have no specs.
+    monkeypatch.setattr(
+        "argosy._faults.check.judging.attempts.find_causes", lambda *_: []
+    )  # These pods have no specs.
 
 
 def decide(kind: str, requests=INTERRUPTED, more=(), **fields) -> tuple[str, str]:
@@ -25,7 +25,7 @@ def decide(kind: str, requests=INTERRUPTED, more=(), **fields) -> tuple[str, str
     new = timeline("b", created_s=102.0, ready=[(102.0, False), (105.0, True)])
     pods = [old, new] if kind == "rollout" else [timeline("a")]
     run = evidence(kind, requests, [*pods, *more], **{"hit": ["a"], "singletons": SINGLETON} | fields)
-    attempt = assess(SCENARIOS[kind], run)
+    attempt = assess_evidence(run)
     return attempt.outcome, attempt.text
 
 

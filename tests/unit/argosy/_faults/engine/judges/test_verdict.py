@@ -6,14 +6,14 @@ from dataclasses import replace
 import pytest
 
 from argosy._diagnosis.traffic.samples import Via
-from argosy._faults.check.needs import describe_need
 from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.engine.application.observer import ProbeKey
 from argosy._faults.engine.evidence import Dependency, Exit, Symptom
 from argosy._faults.engine.holding import ProbeWatch
 from argosy._faults.engine.judges import verdict
 from argosy._faults.engine.judges.requests import is_quiet
-from tests.unit.argosy._faults.engine.builders import NAME, evidence, stream, timeline
+from argosy._faults.engine.needs import describe_need
+from tests.unit.argosy._faults.engine.builders import NAME, UNDER_TRAFFIC, evidence, stream, timeline
 
 GOOD = stream(100, 130)
 LEAVING = [timeline("a", deleted_s=101.0, endpoint=[(0.0, True), (107.0, False)]), timeline("b")]
@@ -171,7 +171,7 @@ def test_a_move_may_restart_pods_and_says_so() -> None:
     assert not judgement.findings and judgement.covered[0] == "containers were restarted in 1 of 1 pods"
 
 
-@pytest.mark.parametrize("kind", SCENARIOS)
+@pytest.mark.parametrize("kind", UNDER_TRAFFIC)
 def test_no_scenario_passes_without_requests_or_without_an_effect(kind: str) -> None:
     assert judge(evidence(kind, GOOD[:2])).is_busy
     assert judge(evidence(kind, GOOD), fault_s=0.0).doubts == ["the scenario did not record when it acted"]

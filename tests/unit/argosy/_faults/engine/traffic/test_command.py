@@ -5,28 +5,27 @@ from types import SimpleNamespace
 import pytest
 
 from argosy._diagnosis.traffic.samples import Outcome
-from argosy._faults.check.attempts import Attempt, assess
-from argosy._faults.check.causes.explain import build_scene
-from argosy._faults.check.planning import SCENARIOS
+from argosy._faults.check.judging.attempts import Attempt
+from argosy._faults.engine.causes.explain import build_scene
+from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.changes.running import Failure
-from argosy._faults.engine.evidence import CommandRun
 from argosy._faults.engine.judges.requests import is_quiet
 from argosy._faults.engine.traffic.command import _Runs
 from argosy._faults.engine.traffic.network.commands import Run
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
-from tests.unit.argosy._faults.engine.builders import evidence, stream
+from tests.unit.argosy._faults.engine.builders import assess_evidence, evidence, stream
 
 NAME = "`k6 run smoke.js`"
 
 
-def run(begun_s: float, ended_s: float, output: str = "") -> CommandRun:
+def run(begun_s: float, ended_s: float, output: str = "") -> Request:
     error, outcome = ("exited with code 99", Outcome.UNEXPECTED) if output else ("", Outcome.OK)
-    return CommandRun(NAME, begun_s, ended_s - begun_s, error, outcome=outcome, output=output)
+    return Request(NAME, begun_s, ended_s - begun_s, error, outcome=outcome, is_command=True, output=output)
 
 
-def roll_out(*runs: CommandRun) -> Attempt:
-    return assess(SCENARIOS["rollout"], evidence("rollout", runs, baseline=[run(0, 9)]))
+def roll_out(*runs: Request) -> Attempt:
+    return assess_evidence(evidence("rollout", runs, baseline=[run(0, 9)]))
 
 
 def test_a_few_long_runs_pass_a_rollout_without_counting_as_a_stall() -> None:
@@ -34,9 +33,9 @@ def test_a_few_long_runs_pass_a_rollout_without_counting_as_a_stall() -> None:
 
 
 def test_a_run_that_began_before_the_rollout_fails_it_and_shows_its_output() -> None:
-    ((failure, _),) = roll_out(run(80, 95, "earlier"), run(95, 104, "thresholds crossed"), run(104, 125)).failures
-    assert failure.text.startswith(f"1 of 2 runs of {NAME} failed (exited with code 99)")
-    assert failure.text.endswith("thresholds crossed")
+    (finding,) = roll_out(run(80, 95, "earlier"), run(95, 104, "thresholds crossed"), run(104, 125)).findings
+    assert finding.failure.text.startswith(f"1 of 2 runs of {NAME} failed (exited with code 99)")
+    assert finding.failure.text.endswith("thresholds crossed")
 
 
 def test_the_length_of_a_run_does_not_lengthen_a_fix() -> None:

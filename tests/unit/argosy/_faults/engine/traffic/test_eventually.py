@@ -4,24 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.check.attempts import assess
-from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.engine.evidence import Dependency, Exit, Write
 from argosy._faults.engine.traffic.ledger import MAX_ASKED, Ledger
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
-from tests.unit.argosy._faults.engine.builders import evidence, request, stream, timeline
+from tests.unit.argosy._faults.engine.builders import assess_evidence, evidence, request, stream, timeline
 
 WRITE, READ = "PUT service/api/orders/{key}", "GET service/api/shipments/{key}"
-
-
-def test_a_replay_parses_to_the_same_traffic_and_hides_the_reads_secrets() -> None:
-    text = f"{WRITE} --eventually '{READ} --contains shipped' -d {{key}}"
-    (traffic,) = parse_requests([text], [])
-    assert parse_requests([traffic.format_for_replay(GivenValues())], []) == [traffic]
-    (secret,) = parse_requests([f"{WRITE} --eventually '{READ} -H X-Token:s3cr3t-value'"], [])
-    assert "s3cr3t" not in secret.format_for_replay(GivenValues())
 
 
 @pytest.mark.parametrize("text", [f"PUT service/api/ --eventually '{READ}'", f"{WRITE} --eventually service/api/"])
@@ -66,8 +55,8 @@ def lose(sent_s: float, error: str = "HTTP 404", **fields) -> Write:
 
 def explain(kind: str, write: Write, **fields) -> tuple[str, list[tuple[str, str]]]:
     run = evidence(kind, stream(97.0, 130.0), writes=[lose(99.0, ""), replace(write, key="8")], **fields)
-    attempt = assess(SCENARIOS[kind], run)
-    return attempt.outcome, [(each.rule, each.workload) for _, causes in attempt.failures for each in causes]
+    attempt = assess_evidence(run)
+    return attempt.outcome, [(each.rule, each.workload) for one in attempt.findings for each in one.causes]
 
 
 def test_a_lost_key_fails_any_scenario_and_names_the_pod_that_lost_it() -> None:
@@ -89,8 +78,8 @@ def test_a_lost_key_fails_any_scenario_and_names_the_pod_that_lost_it() -> None:
 def test_a_starting_pod_or_a_stuck_worker_is_told_from_a_pod_that_ended() -> None:
     def blame(kind: str, *writes: Write, **fields) -> list[str]:
         keyed = [replace(each, key=str(at)) for at, each in enumerate(writes)]
-        attempt = assess(SCENARIOS[kind], evidence(kind, stream(97.0, 130.0), writes=keyed, **fields))
-        return [each.rule for _, causes in attempt.failures for each in causes]
+        attempt = assess_evidence(evidence(kind, stream(97.0, 130.0), writes=keyed, **fields))
+        return [each.rule for one in attempt.findings for each in one.causes]
 
     new = timeline("b", created_s=100.0, starts=[(101.0, "api")], ready=[(100.0, False), (105.0, True)])
     pods = [timeline("a", deleted_s=105.0, exits=[Exit("api", 111.0, 0)]), new]

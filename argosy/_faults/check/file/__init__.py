@@ -1,1 +1,0 @@
-"""What a check knows of `argosy-check.yaml`: the findings that a team has accepted."""

@@ -1,0 +1,140 @@
+"""Computes a check's result from its logbook and from what the user lets pass."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from argosy._faults.check.judging import coverage, patches
+from argosy._faults.check.judging.acceptance import Policy, Spellings
+from argosy._faults.check.judging.attempts import Finding
+from argosy._faults.check.judging.keys import Key, join_names
+from argosy._faults.check.judging.records import Record, TrialResult, list_records
+from argosy._faults.check.judging.risks import drop_reported, find_risks_of_version
+from argosy._faults.check.logbook import Logbook
+from argosy._faults.check.result import CheckFinding, CheckResult, CheckRisk, ScenarioResult
+from argosy._faults.engine.causes.explain import list_facts
+from argosy._faults.engine.evidence import Cause, Fix
+from argosy._faults.engine.needs import measure_needs
+
+
+@dataclass(frozen=True)
+class Conclusion:
+    """A result, with what its reports need beside it."""
+
+    logbook: Logbook
+    policy: Policy
+    result: CheckResult
+    records: Sequence[Record]
+    """One for each of the result's scenarios."""
+    risks: Sequence[Cause]
+    """One for each of the result's risks."""
+    outdated: Sequence[str]
+    """The warnings about acceptances."""
+
+
+def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
+    """Judge all runs of a check."""
+    records, versions = list_records(logbook), logbook.versions
+    found = [
+        *(find_risks_of_version(versions[-1]) if versions else ()),
+        *(one for each in records for one in each.attempt.risks),
+    ]
+    found = list({Key.of_risk(each): each for each in found}.values())
+    risks = drop_reported(found, [cause for each in records for one in each.attempt.findings for cause in one.causes])
+    topology = versions[0].topology if versions else None
+    result = CheckResult(
+        logbook.target,
+        logbook.requests,
+        {name: [each.name for each in topology.dependencies if name in each.users] for name in topology.clients}
+        if topology
+        else {},
+        [_build_scenario(logbook, each, policy) for each in records],
+        _tabulate_needs(records),
+        doubts=list(coverage.list_doubts(logbook, records)),
+        not_covered=list(dict.fromkeys(coverage.list_gaps(logbook, records))),
+        notes=list(dict.fromkeys(_list_notes(logbook, records))),
+        unrestored=logbook.unrestored,
+        started_s=logbook.started_s,
+        elapsed_s=logbook.elapsed_s,
+        is_interrupted=logbook.is_interrupted,
+        replay=logbook.replay,
+        patch=patches.format_patch(patches.merge_edits(list_passed_fixes(records))),
+        refused=logbook.refused,
+        risks=[_build_risk(each, policy) for each in risks],
+        is_strict=policy.is_strict,
+        stand_ins=logbook.stand_ins,
+        evidence=logbook.evidence,
+        kept=logbook.kept,
+    )
+    seen = [Spellings.of_risk(each) for each in found]
+    for attempt in (each.attempt for each in records):
+        seen += (Spellings.of_finding(attempt, each, key) for each in attempt.findings for key in each.by_key)
+    is_complete = not result.doubts and all(each.outcome != "inconclusive" for each in result.scenarios)
+    return Conclusion(
+        logbook, policy, result, records, risks, list(policy.list_outdated(seen, is_complete=is_complete))
+    )
+
+
+def list_passed_fixes(records: Sequence[Record]) -> list[Fix]:
+    """Return the fixes that have passed a trial."""
+    tried = (pair for each in records for pair in zip(each.attempt.findings, each.trials, strict=True))
+    return patches.drop_superseded(fix for finding, trial in tried if trial.is_fixed for fix in finding.fixes)
+
+
+def _build_scenario(logbook: Logbook, record: Record, policy: Policy) -> ScenarioResult:
+    attempt, planned = record.attempt, record.planned
+    findings = [_build_finding(record, *each, policy) for each in zip(attempt.findings, record.trials, strict=True)]
+    version = logbook.versions[attempt.run.version].name if logbook.versions else ""
+    outcome = policy.decide(attempt)
+    return ScenarioResult(
+        planned.name, attempt.run.subject, outcome, attempt.text, findings, planned.scenario.goal, version
+    )
+
+
+def _build_finding(record: Record, finding: Finding, trial: TrialResult, policy: Policy) -> CheckFinding:
+    causes, failure, evidence = finding.causes, finding.failure, record.attempt.evidence
+    assert evidence is not None
+    return CheckFinding(
+        join_names(finding.by_key),
+        failure.symptom.value,
+        failure.text,
+        rule=causes[0].rule if causes else "",
+        workload=next(iter(finding.by_key)).workload,
+        cause="\n".join(dict.fromkeys(each.text for each in causes)),
+        facts=[] if causes else [*list_facts(evidence, failure), *evidence.diagnosis.splitlines()],
+        advice="\n".join(dict.fromkeys(each.advice for each in causes if each.advice)),
+        fix=", and ".join(each.text for each in finding.fixes),
+        patch=finding.patch,
+        trial=trial.text,
+        is_fixed=trial.is_fixed,
+        is_accepted=policy.accepts_finding(record.attempt, finding),
+        replay=record.decision.replay,
+        names=list(map(str, finding.by_key)),
+    )
+
+
+def _build_risk(risk: Cause, policy: Policy) -> CheckRisk:
+    fix, patch = (risk.fix.text, patches.format_patch(risk.fix.edits)) if risk.fix else ("", "")
+    is_accepted = bool(policy.find(Spellings.of_risk(risk)))
+    return CheckRisk(
+        str(Key.of_risk(risk)), risk.rule, risk.workload, risk.text, risk.advice, fix, patch, is_accepted
+    )
+
+
+def _tabulate_needs(records: Sequence[Record]) -> dict[str, dict[str, dict[str, str]]]:
+    needs: dict[str, dict[str, dict[str, str]]] = {}
+    for attempt in (each.attempt for each in records if each.planned.scenario.teaches):
+        if (evidence := attempt.evidence) and attempt.outcome in ("passed", "failed"):
+            for name, need in measure_needs(evidence).items():
+                needs.setdefault(name, {}).setdefault(evidence.subject, {})[evidence.kind] = need.text
+    return needs
+
+
+def _list_notes(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
+    yield from logbook.notes
+    for version in logbook.versions:
+        for each in version.topology.dependencies:
+            # The target's manifests cannot change this, so it is no risk of theirs.
+            is_own = each.namespace == version.namespace and each.workload in version.topology.targets
+            if each.replicas == 1 and not is_own:
+                yield f"{each.name} has one replica, so it is a single point of failure"
+    yield from (note for each in records for note in each.attempt.notes)

@@ -1,0 +1,1 @@
+"""Runs the scenarios and the trials of fixes on the clusters of a check, and keeps the logbook."""

@@ -1,0 +1,54 @@
+"""Finds pods that were unready in a scenario which they passed all the same. This is pure."""
+
+from collections.abc import Iterator
+
+from argosy._diagnosis.traffic.scene import group, shorten
+from argosy._faults.engine.application.patience import measure_start_s
+from argosy._faults.engine.evidence import Cause, Evidence, Failure, PodTimeline
+from argosy._faults.engine.judges.bursts import MAX_CPU_USE, BurstFacts
+from argosy._faults.engine.judges.judgement import Judgement
+
+
+def judge_readiness_under_load(evidence: Evidence) -> Judgement[Failure]:
+    """Find the servers that had no ready pod during a burst, unless this machine was busy."""
+    is_busy = evidence.is_overloaded or evidence.read_own(BurstFacts).cpu_use > MAX_CPU_USE
+    return Judgement(risks=[] if is_busy else list(_explain_burst(evidence)))
+
+
+def judge_readiness_at_start(evidence: Evidence) -> Judgement[Failure]:
+    """Find the new pods that needed an optional dependency to become ready, unless this machine was busy."""
+    return Judgement(risks=[] if evidence.is_overloaded else list(_explain_start(evidence)))
+
+
+def _explain_burst(evidence: Evidence) -> Iterator[Cause]:
+    serving = {workload for each in evidence.serving.values() for workload in each}
+    for workload, pods in group(evidence.pods, lambda each: each.workload).items():
+        times_s = (at_s for pod in pods for at_s, is_ready in pod.ready if not is_ready and at_s > evidence.fault_s)
+        is_empty = any(not any(pod.was_ready(at_s) for pod in pods) for at_s in times_s)
+        if workload in serving and is_empty:
+            text = (
+                f"during a burst, all pods of {shorten(workload)} failed their readiness probes at once, "
+                "so no request could be served at all"
+            )
+            advice = "Serve the probe apart from the requests, or reject the requests that exceed the capacity."
+            yield Cause("unready-under-load", workload, text, advice)
+
+
+def _explain_start(evidence: Evidence) -> Iterator[Cause]:
+    def was_kept_down(pod: PodTimeline) -> bool:
+        has_crashed = any(each.code and each.at_s < evidence.healed_s for each in pod.exits)
+        # A pod that is merely slow may not be ready after a shortened outage either.
+        has_had_time = not evidence.usual_length_s and evidence.healed_s - evidence.fault_s > measure_start_s(
+            [pod.pod]
+        )
+        return not pod.was_ready(evidence.healed_s) and (has_crashed or has_had_time)
+
+    if evidence.dependency and evidence.dependency.is_optional:
+        new = (each for each in evidence.pods if each.name in evidence.hit and each.workload not in evidence.workers)
+        for workload in sorted({each.workload for each in new if each.created_s and was_kept_down(each)}):
+            text = (
+                f"a new pod of {shorten(workload)} did not become ready without the optional {evidence.subject}, "
+                "so a restart during its outage takes the pod away"
+            )
+            advice = f"Let it start without {evidence.subject}, and connect later."
+            yield Cause("needs-optional-to-start", workload, text, advice)
