@@ -62,7 +62,7 @@ class Build:
     layers: tuple[Layer, ...]
     """The layers, lowest first. It is empty if the config's are malformed, which containerd reports."""
     digests: tuple[str, ...]
-    """The digests that name it in a reference."""
+    """The digests that name it in a reference: those of the indexes above it, and then its manifest's."""
 
 
 @dataclass(frozen=True)
@@ -228,11 +228,8 @@ class _Archive:
                 for build in self._complete_builds(inner, depth - 1):
                     # A node finds no image under an index unless containerd chooses this very build from it.
                     is_found = inner is preferred and build.target is inner and "manifests" not in self._read(inner)
-                    if is_found:
-                        blobs = (self._blob(item), *build.blobs)
-                        yield replace(build, target=item, blobs=blobs, digests=(item["digest"],))
-                    else:
-                        yield build
+                    named = replace(build, digests=(item["digest"], *build.digests))
+                    yield replace(named, target=item, blobs=(self._blob(item), *build.blobs)) if is_found else named
         elif all(map(self._has, (found["config"], *found["layers"]))):
             config = {}
             with contextlib.suppress(ValueError):  # An artifact's config need not be JSON.

@@ -77,7 +77,7 @@ class GivenImages:
             if any(name in each.names for each in self._builds.values() if each is not own):
                 raise FaultError(f"--image gives two different builds of {name}; pass one, or give each its own tag")
             own.names.append(name)
-            own.digests |= {build.id, build.target["digest"]}
+            own.digests |= {build.id, *build.digests}
         return path
 
     def check_uses(self, objects: Sequence[JsonObject], *, has_steps: bool) -> list[str]:

@@ -74,6 +74,9 @@ def test_the_best_complete_platform_is_chosen_and_named_so_that_containerd_finds
     assert held.build.platform == f"linux/{chosen}"
     assert held.descriptor["mediaType"] == (oci.INDEX_MEDIA_TYPE if keeps_index else oci.MANIFEST_MEDIA_TYPE)
     assert "platform" not in held.descriptor
+    (index,) = json.loads(read_tar_files(archive)["index.json"])["manifests"]
+    manifest = held.build.blobs[1 if keeps_index else 0]
+    assert held.pinned_names == [f"a.test/a@{index['digest']}", f"a.test/a@{manifest.digest}"]
 
 
 def test_a_name_that_is_listed_for_each_platform_gets_this_machines(tmp_path: Path) -> None:
