@@ -59,6 +59,8 @@ class Launcher:
     async def run(self, job: JsonObject, options: RunOptions, emit: Emit[Progress]) -> None:
         """Create a Job and follow it to its end."""
         keep, main = bool(options.keep), options.main_container
+        if options.files.output_dir is not None:  # A wrong path should not show only once the work is done.
+            options.files.output_dir.mkdir(parents=True, exist_ok=True)
         with self._registered():
             for attempts_left in reversed(range(MAX_NAME_ATTEMPTS)):
                 prepared = manifest.prepare(

@@ -285,3 +285,10 @@ async def test_files_that_cannot_reach_a_pod_are_a_wait_with_a_limit(cluster: Fa
     cluster.api.change("pods", "default/p", {"status": {"initContainerStatuses": statuses}})
     with pytest.raises(JobFailed, match=r"TransferBlocked: .*no route"):
         await running
+
+
+@scene(fake_cluster)
+async def test_an_unusable_output_directory_is_noticed_before_the_job_is_created(cluster: FakeCluster) -> None:
+    with pytest.raises(FileExistsError):
+        await cluster.client.jobs.run(manifest(), outputs=["/out"], output_dir=__file__)
+    assert not cluster.api.history
