@@ -144,7 +144,7 @@ readiness-needs-cache:
 retry-storm:
   about: A client tries three times, so a backend with a queue never catches up after it has stood still.
   finds: [retry-storm]
-  only: [dependency-hangs:stock]
+  only: [dependency-hangs:stock, burst]
   options: [--outage=6s, --recovery-timeout=20s]
   requests: [--request=GET ingress/api/stock]
   values:
