@@ -7,9 +7,7 @@ acknowledges-early:
   apps:
     ruby:
       replace:
-        worker.rb:
-          "    ship(key)\n": ""
-          "key = $1', key)\n": "key = $1', key)\n    sleep 0.3\n    ship(key)\n"
+        worker.rb: {"    ship(key)\n": "    Thread.new(key) { |taken| sleep(2) && ship(taken) }\n"}
     celery:
       replace:
         shop.py: {task_acks_late=True: task_acks_late=False, time.sleep(0.1): time.sleep(0.7)}
