@@ -16,7 +16,7 @@ container:
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}
 # A container with a port named http also gets these.
 http:
-  startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 60}
+  startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 1, failureThreshold: 60}
   readinessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 5, timeoutSeconds: 5}
   livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 5, timeoutSeconds: 5}
   lifecycle: {preStop: {sleep: {seconds: 5}}}

@@ -90,6 +90,9 @@ one-pod-on-every-node:
     go:
       finds: [no-room-to-surge]
       only: [rollout:front]
+      values:
+        workloads:
+          prices: {pod: {terminationGracePeriodSeconds: 8}, containers: {prices: {startupProbe: {failureThreshold: 10}}}}
       workload:
         pod:
           affinity:

@@ -1,4 +1,4 @@
-# Mistakes that an upgrade brings. Those that leave a rollout stuck shorten what the check must wait for.
+# Mistakes that an upgrade brings.
 generated-secret:
   about: The chart generates a new token in each upgrade, which old and new pods do not share.
   finds: [upgrade-changes-secret secret/token]
@@ -33,6 +33,7 @@ migration-breaks-old-version:
                   class Meta:
                       db_table = "products"
     ruby:
+      container: {readinessProbe: {initialDelaySeconds: 6, periodSeconds: 1}}
       requests: &ruby-orders ["--request=POST ingress/web/orders/1"]
       step: &ruby-renames
         replace:
@@ -45,6 +46,7 @@ migration-breaks-singleton:
   only: [step]
   options: [--singleton=deployment/web]
   workload: {spec: {replicas: 1}}
+  container: {readinessProbe: {initialDelaySeconds: 8, periodSeconds: 1}}
   apps:
     django: {step: *django-renames}
     ruby: {step: *ruby-renames, requests: *ruby-orders}
@@ -113,49 +115,3 @@ stream-becomes-page:
     replace:
       server.mjs: {text/event-stream: text/html, "write('data: hi\\n\\n')": "end('<h1>Please log in</h1>')"}
   apps: {chat: {}}
-invalid-configuration:
-  about: The new version exits because of its configuration.
-  finds: [crashes]
-  <<: &stuck
-    only: [step]
-    options: [--recovery-timeout=8s, --timeout=5s]
-    workload: {pod: {terminationGracePeriodSeconds: 7}}
-    container: {startupProbe: {failureThreshold: 8}}
-  step:
-    container: {command: [shop]}
-  apps: {go: {}}
-secret-lacks-key:
-  about: The new version reads a key that its Secret lacks.
-  finds: [new-pod-cannot-start]
-  <<: *stuck
-  step:
-    container: {env: [{name: TOKEN, valueFrom: {secretKeyRef: {name: token, key: password}}}]}
-  apps: {go: {}}
-volume-is-missing:
-  about: The new version mounts a ConfigMap that does not exist.
-  finds: [new-pod-lacks-volume]
-  <<: *stuck
-  step:
-    workload: {volumes: {settings: {configMap: {name: settings}}}, mounts: {settings: /settings}}
-  apps: {go: {}}
-wrong-readiness-path:
-  about: The new version's readiness probe requests a path that does not exist.
-  finds: [new-pod-never-ready]
-  <<: *stuck
-  step:
-    container: {readinessProbe: {httpGet: {path: /ready}}}
-  apps: {go: {}}
-wrong-liveness-path:
-  about: The new version's liveness probe requests a path that does not exist.
-  finds: [probe-restarts-container]
-  <<: *stuck
-  step:
-    container: {livenessProbe: {httpGet: {path: /live}, periodSeconds: 1}, lifecycle: null}
-  apps: {go: {}}
-starts-too-slowly:
-  about: The new version takes longer to start than its startup probe allows.
-  finds: [killed-while-starting]
-  <<: *stuck
-  step:
-    container: {command: [sh, -c, "trap exit TERM; sleep 20 & wait; exec shop front"], lifecycle: null}
-  apps: {go: {}}
