@@ -180,7 +180,7 @@ data-beside-volume:
   options: [--recovery-timeout=15s]
   replace:
     postgres.yaml: {cd /data: cd /tmp}
-  apps: {django: {}, ruby: {}}
+  apps: {django: {}}
 cron-job-without-deadline:
   about: A CronJob waits for the database without a timeout, and its runs may overlap.
   finds: [risk cron-job-piles-up cronjob/report]

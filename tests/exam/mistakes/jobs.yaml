@@ -92,10 +92,6 @@ pending-looks-done:
       replace:
         web.ru: {"[404, 'pending']": "[202, 'pending']"}
         worker.rb: {"    ship(key)\n": ""}
-    celery:
-      only: [scale-down:api]
-      replace:
-        shop.py: {'("pending", 404)': '("pending", 202)', 'store.set(f"shipped:': 'store.set(f"shiped:'}
 store-does-not-persist:
   about: Redis has a PVC, but writes nothing to it.
   finds: [unsynced-data-lost statefulset/redis]

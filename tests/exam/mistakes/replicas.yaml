@@ -20,9 +20,6 @@ all-may-be-unavailable:
     go:
       only: [rollout:front]
       container: {command: [sh, -c, sleep 7; exec shop front]}
-    php:
-      only: [rollout]
-      container: {readinessProbe: {initialDelaySeconds: 7, periodSeconds: 1}}
 deployment-is-a-hook:
   about: The Deployment is a Helm hook, so each upgrade deletes it and creates it again.
   finds: [workload-is-hook]

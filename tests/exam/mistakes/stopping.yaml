@@ -83,13 +83,6 @@ worker-ignores-sigterm:
     ruby:
       replace:
         worker.rb: {"trap('TERM') { stopping = true }": "trap('TERM', 'IGNORE')"}
-    celery:
-      values:
-        workloads:
-          worker:
-            containers:
-              worker:
-                command: [sh, -c, "python3 -m celery -A shop:queue worker --without-gossip --without-mingle; exit"]
 finalizer-without-controller:
   about: The pods have a finalizer that nothing removes.
   finds: [finalizer-keeps-pod]

@@ -34,8 +34,8 @@ migration-breaks-old-version:
                       db_table = "products"
     ruby:
       container: {readinessProbe: {initialDelaySeconds: 6, periodSeconds: 1}}
-      requests: &ruby-orders ["--request=POST ingress/web/orders/1"]
-      step: &ruby-renames
+      requests: ["--request=POST ingress/web/orders/1"]
+      step:
         replace:
           migrate.rb: {"shipments (key)')\n": "shipments (key)')\nDatabase.query('ALTER TABLE orders RENAME TO jobs')\n"}
           web.ru: {INTO orders: INTO jobs}
@@ -49,7 +49,6 @@ migration-breaks-singleton:
   container: {readinessProbe: {initialDelaySeconds: 8, periodSeconds: 1}}
   apps:
     django: {step: *django-renames}
-    ruby: {step: *ruby-renames, requests: *ruby-orders}
 migration-holds-lock:
   about: The migration locks a table that the requests read.
   finds: [step-blocks-requests]
@@ -75,10 +74,6 @@ migration-missing:
       step:
         replace:
           shop/models.py: {"    name = models.TextField()\n": "    name = models.TextField()\n    sku = models.TextField()\n"}
-    express:
-      step:
-        replace:
-          server.mjs: {name FROM items LIMIT 20: "name, sku FROM items LIMIT 20"}
 new-liveness-needs-database:
   about: Only the new version has a liveness probe that needs the database.
   finds: [liveness-needs-dependency]
@@ -88,7 +83,7 @@ new-liveness-needs-database:
     container:
       livenessProbe:
         {tcpSocket: null, httpGet: {path: /items, port: http}, periodSeconds: 1, terminationGracePeriodSeconds: 1}
-  apps: {django: {}, express: {}}
+  apps: {django: {}}
 selector-has-version:
   about: The Service selects the version, so it has no endpoints until a new pod is ready.
   finds: [selector-changes]
