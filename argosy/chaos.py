@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from argosy._faults.api import Chaos
     from argosy._faults.chaos_test.result import ChaosTestFailed, ChaosTestResult
     from argosy._faults.chaos_test.workloads.base import Rejected, Server
-    from argosy._faults.check.result import CheckFailed, CheckFinding, CheckResult, CheckRisk, ScenarioResult
+    from argosy._faults.check.result import CheckFailed, CheckFinding, CheckResult, CheckRisk, Excused, ScenarioResult
     from argosy._faults.injection import Injected
     from argosy.deploy.faults.fault import Fault, FaultError, FaultNeverFired, NoHitsWarning, ProbeSourceWarning
     from argosy.deploy.faults.injected_api_fault import InjectedApiFault
@@ -34,6 +34,7 @@ __all__ = [
     "CheckFinding",
     "CheckResult",
     "CheckRisk",
+    "Excused",
     "Fault",
     "FaultError",
     "FaultNeverFired",
@@ -60,7 +61,14 @@ _lazy_names.install_lazy_attributes(
         "argosy._faults.injection": ["Injected"],
         "argosy._faults.chaos_test.result": ["ChaosTestFailed", "ChaosTestResult"],
         "argosy._faults.chaos_test.workloads.base": ["Rejected", "Server"],
-        "argosy._faults.check.result": ["CheckFailed", "CheckFinding", "CheckResult", "CheckRisk", "ScenarioResult"],
+        "argosy._faults.check.result": [
+            "CheckFailed",
+            "CheckFinding",
+            "CheckResult",
+            "CheckRisk",
+            "Excused",
+            "ScenarioResult",
+        ],
         "argosy.deploy.faults.fault": [
             "Fault",
             "FaultError",

@@ -111,6 +111,8 @@ class Logbook:
     started_s: float = 0.0
     elapsed_s: float = 0.0
     replay: str = ""
+    patches: Sequence[str] = ()
+    """The files of `--patch`."""
     is_interrupted: bool = False
     is_finished: bool = False
     """Whether each planned scenario has a decision."""

@@ -57,12 +57,27 @@ class CheckRisk(msgspec.Struct):
         return f"risk {self.rule} {self.workload}"
 
 
+class Excused(msgspec.Struct):
+    """The harm of one kind that an allowance has excused in a scenario.
+
+    `allowance` is its name, such as `lost-pod`, and `reason` says why such harm is no finding. `harm` is the kind, such
+    as `failed-request`, of which there were `count`. `pods` are those that it happened in, as far as that is known.
+    """
+
+    allowance: str
+    reason: str
+    harm: str
+    count: int
+    pods: list[str] = []
+
+
 class ScenarioResult(msgspec.Struct):
     """How one scenario ended.
 
     `outcome` is `passed`, `failed`, `accepted`, `inconclusive` or `not covered`. `text` says what was done and seen,
     or why the scenario does not count. `goal` says what it had to show, and `findings` why it failed. `version`
-    is the state of the application that it began with: `as installed`, or for example `after step 1`.
+    is the state of the application that it began with: `as installed`, or for example `after step 1`. `excused`
+    is the harm that did not count against it.
     """
 
     kind: str
@@ -72,6 +87,7 @@ class ScenarioResult(msgspec.Struct):
     findings: list[CheckFinding] = []
     goal: str = ""
     version: str = ""
+    excused: list[Excused] = []
 
     @property
     def title(self) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from argosy._base.errors import UserError
 from argosy._base.host import real_host
 from argosy._faults.check.course import Course
 from argosy._faults.check.judging.acceptance import Acceptance, Policy, parse_findings
@@ -15,12 +16,13 @@ from argosy._faults.check.reporting import saved_run
 from argosy._faults.check.reporting.report import Destinations, publish
 from argosy._faults.check.result import CheckFailed, CheckResult
 from argosy._faults.check.running.attempts import Shared
+from argosy._faults.engine import machine
 from argosy._faults.engine.interrupt import Interrupt, stop_on_signals
-from argosy._faults.errors import MachineTrouble
 from argosy._faults.report.console import Console
 from argosy._faults.report.files import files_for_errors, reserve_path
 from argosy._faults.report.model import Report
 from argosy._faults.report.progress import Progress
+from argosy._kube.objects.errors import ApiError
 from argosy._sdk.blocking.loop_thread import LoopThread
 from argosy.deploy.lifecycle import known_secrets
 
@@ -41,12 +43,15 @@ def run_check(cluster: str, options: CheckOptions, console: Console) -> tuple[Ch
         logbook = Logbook(
             " ".join(options.targets or files), host.clock.now(), replay=build_replay_command(cluster, options)
         )
+        logbook.patches = options.installation.patches if options.installation else ()
         logbook.report = reserve_path(options.report, "check", host.rng.token(4).hex())
         stop, loop = Interrupt(), LoopThread()
         try:
             with stop_on_signals(stop, ABANDONING_SIGNALS):
                 loop.run(Course(cluster, options, Shared(logbook), stop, Progress(console.say, has_times=True)).run())
-        except MachineTrouble as trouble:
+        except (UserError, ApiError, OSError) as error:
+            if (trouble := machine.find_trouble(error)) is None:
+                raise
             logbook.doubts.append(str(trouble))
         finally:
             loop.stop()

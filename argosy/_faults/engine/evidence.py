@@ -201,6 +201,8 @@ class Evidence:
     """Why the scenario cannot pass. It can still fail."""
     gap: str | None = None
     """Why it tested nothing, although that is nobody's fault. It can still fail."""
+    lapse: str | None = None
+    """How a fault was not in effect for all of its time. The scenario is then repeated, unless it has failed."""
     own: Any = None
     """What only this scenario observes, in the type that its `Scenario.facts` names. Read it with `read_own`."""
 
@@ -230,6 +232,8 @@ class Evidence:
     """The workloads that no request reaches, not even through another."""
     singletons: Mapping[str, Collection[str]] = field(default_factory=dict)
     """The requests that need each of the workloads that the user has declared singletons."""
+    max_downtimes_s: Mapping[str, float] = field(default_factory=dict)
+    """For how long a singleton may have no serving pod, if the user has set a limit."""
     trouble: str | None = None
     """What was still wrong at the end, if the application had not recovered."""
     last_words: Mapping[str, str] = field(default_factory=dict)

@@ -39,7 +39,8 @@ async def run_change(bench: Bench, evidence: Evidence, action: ChangeAction, cha
         must_hit=False,
         for_s=4 * FAULT_EXPIRY_S,
     )
-    change.on_wait = functools.partial(bench.progress.show, f"  waiting for the {evidence.kind} to finish")
+    title = f"{evidence.kind} {evidence.subject}".rstrip()  # That of a step has its command.
+    change.on_wait = functools.partial(bench.progress.show, f"  waiting for {title} to finish")
     evidence.endpoint_delay_s = ENDPOINT_DELAY_S
     await bench.read_facts(evidence)
     async with bench.inject(delay):

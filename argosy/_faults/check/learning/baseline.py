@@ -109,7 +109,7 @@ async def _warm_up(bench: Bench, since_s: float) -> None:
         return bench.is_quiet(since_s) or bench.now() > begun_s + _allow_warm_up_s(bench) + bench.traffic.slack_s
 
     begun_s = bench.now()
-    await bench.wait(is_decided, math.inf, "for the requests to succeed")
+    await bench.wait(is_decided, math.inf, f"for {', '.join(bench.traffic.services)} to succeed")
     if not bench.is_quiet(since_s):
         raise _explain_errors(bench, bench.traffic.list_since(since_s))
 

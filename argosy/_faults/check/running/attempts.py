@@ -11,6 +11,7 @@ from argosy._faults.check.logbook import Decision, Logbook, Obstacle, Reason, Re
 from argosy._faults.check.planning import Planned
 from argosy._faults.check.running.aftermath import await_recovery
 from argosy._faults.check.running.repair import repair
+from argosy._faults.engine import machine
 from argosy._faults.engine.bench import Bench, NotCovered, TooFewNodes
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Category, Evidence, Request, Symptom
@@ -106,7 +107,9 @@ class Attempts:
                 Reason.TOO_FEW_NODES if isinstance(gap, TooFewNodes) else Reason.DOES_NOT_APPLY, str(gap)
             )
         except (ApiError, UserError, OSError) as error:
-            obstacle = Obstacle(Reason.ERROR, f"it could not run: {describe_error(error)}")
+            obstacle = Obstacle(
+                Reason.ERROR, f"it could not run: {machine.find_trouble(error) or describe_error(error)}"
+            )
         await bench.require_cluster()
         run = Run(planned, evidence.subject, None if obstacle else evidence, obstacle, self.version, earlier)
         number, attempt = self._logbook.add_run(run), assess(run)
@@ -185,6 +188,7 @@ class Attempts:
         evidence.request_timeout_s = bench.settings.timeout_s
         evidence.serving = bench.topology.serving
         evidence.singletons = bench.topology.singletons
+        evidence.max_downtimes_s = bench.topology.max_downtimes_s
         evidence.health_requests = self.health_requests
         evidence.services = [each for each in observer.services.list() if meta.namespace(each) == evidence.namespace]
         evidence.nodes = observer.nodes.list()

@@ -13,6 +13,7 @@ from argosy._base.host import Host
 from argosy._base.tasks import background
 from argosy._diagnosis.pod_facts import PodFacts, fetch_pod_facts
 from argosy._diagnosis.traffic.timelines import TimelineBuilder
+from argosy._faults.engine import machine
 from argosy._faults.engine.application.application import Application
 from argosy._faults.engine.application.groups import Group, group_pods, node_of
 from argosy._kube.objects import meta
@@ -24,7 +25,6 @@ from argosy._servers.lookup.service_lookup import ENDPOINT_SLICES
 NODE_TIMEOUT_S: Final = 10.0
 HEARTBEAT_S: Final = 0.25
 MAX_STALLS: Final = 1000
-OVERLOAD_PER_CPU: Final = 3.0
 _PROBE_COUNT: Final = re.compile(r"^prober_probe_total\{(.*)\} (\d+)", re.MULTILINE)
 
 
@@ -144,7 +144,7 @@ class Observer:
     @property
     def is_overloaded(self) -> bool:
         """Whether many more processes have wanted to run lately than this machine has CPUs."""
-        return os.getloadavg()[0] > OVERLOAD_PER_CPU * len(os.sched_getaffinity(0))
+        return machine.is_overloaded()
 
     async def _measure_stalls(self) -> None:
         while True:

@@ -70,6 +70,8 @@ class Topology:
     """What is not covered of a workload, with the reason."""
     singletons: Mapping[str, Collection[str]] = field(default_factory=dict)
     """The requests that need each of the workloads that the user has declared singletons."""
+    max_downtimes_s: Mapping[str, float] = field(default_factory=dict)
+    """For how long a singleton may have no serving pod, if the user has set a limit."""
     routed: Sequence[str] = ()
     """The target's workloads to which an Ingress or a Gateway leads."""
     certificates: Mapping[str, Sequence[str]] = field(default_factory=dict)

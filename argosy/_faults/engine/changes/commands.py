@@ -11,8 +11,6 @@ from typing import Final
 from argosy._base.errors import describe_error
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.why.explanation import sanitize_line
-from argosy._faults.engine.changes.command_keeper import TERMINATION_S as TERMINATION_S
-from argosy._faults.engine.changes.running import run_command as run_command
 from argosy._faults.engine.user_code import call_function
 from argosy.deploy.faults.fault import FaultError
 

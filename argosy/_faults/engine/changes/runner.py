@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from argosy._base.errors import UserError, describe_error
+from argosy._faults.engine import machine
 from argosy._faults.engine.application.application import Application
 from argosy._faults.engine.changes import operators
 from argosy._faults.engine.changes.change import Change, NoEffect, Stuck
@@ -91,7 +92,7 @@ class ChangeRunner:
         except Interrupted:
             return Outcome("it was interrupted")
         except (NoEffect, ApiError, UserError, OSError) as error:
-            return Outcome(describe_error(error))
+            return Outcome(describe_error(machine.find_trouble(error) or error))
         return Outcome()
 
     async def run_outside(self, run: Callable[[Mapping[str, str]], Awaitable[str | None]]) -> str | None:

@@ -13,8 +13,8 @@ from argosy._diagnosis.why.rules.phrases import format_list, pluralize
 from argosy._faults.engine.bench import Bench, NotCovered
 from argosy._faults.engine.causes.events import explain_changed_secrets
 from argosy._faults.engine.changes.change import Change
-from argosy._faults.engine.changes.commands import run_command
 from argosy._faults.engine.changes.runner import ChangeRunner, StepFailed
+from argosy._faults.engine.changes.running import run_command
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.disturbances.rollout import ROLLOUT, prepare_rollout, restart_pods
 from argosy._faults.engine.disturbances.step import wait_for_step

@@ -4,8 +4,8 @@ import sys
 from typing import Final
 
 from argosy._faults.engine.changes.change import Change, NoEffect
-from argosy._faults.engine.changes.commands import run_command
 from argosy._faults.engine.changes.runner import ChangeRunner, StepFailed
+from argosy._faults.engine.changes.running import run_command
 from argosy._faults.engine.disturbance import ALL, Disturbance, Kind
 from argosy._faults.engine.disturbances.step import wait_for_step
 from argosy._faults.engine.evidence import Category

@@ -10,7 +10,7 @@ from argosy._diagnosis.why.rules.phrases import pluralize
 from argosy._faults.engine.application.groups import list_statuses
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.changes.change import Change, NoEffect, list_names
-from argosy._faults.engine.changes.commands import TERMINATION_S
+from argosy._faults.engine.changes.command_keeper import TERMINATION_S
 from argosy._faults.engine.changes.operator_status import Unfinished, list_unfinished
 from argosy._faults.engine.changes.restart_requests import describe_hold
 from argosy._faults.engine.changes.runner import ChangeRunner, StepFailed

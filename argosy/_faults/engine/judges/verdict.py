@@ -44,7 +44,8 @@ def _judge_action(evidence: Evidence) -> Judgement[Failure]:
     if not (evidence.fault_s and evidence.healed_s):
         return Judgement(doubts=[evidence.doubt or "the scenario did not record when it acted"])
     return Judgement(
-        doubts=[evidence.doubt] if evidence.doubt else [],
+        doubts=list(filter(None, (evidence.lapse, evidence.doubt))),
+        is_busy=evidence.lapse is not None,
         gaps=[evidence.gap] if evidence.gap else [],
         notes=[_SHORTENED] if evidence.usual_length_s else [],
     )

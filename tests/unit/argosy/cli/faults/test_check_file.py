@@ -59,7 +59,10 @@ def test_the_file_means_what_its_flags_mean(command: Command) -> None:
     assert options.requests[1].endswith("""'{"id":"{key}"}' --eventually 'GET service/api/orders/{key}'""")
     assert (options.headers, options.singletons) == (["Content-Type: application/json"], ["deployment/worker"])
     assert (options.rate, options.timeout_s, options.strict) == (20, 5, True)
-    assert options.accept == ["risk no-pdb deployment/api", "001e23"]
+    assert [each.finding for each in options.policy.accepted if not each.is_expired] == [
+        "risk no-pdb deployment/api",
+        "001e23",
+    ]
 
 
 def test_flags_replace_keys_or_add_to_them_and_replays_repeat_that(command: Command) -> None:
@@ -202,7 +205,9 @@ def test_init_turns_flags_into_keys_and_secrets_into_variables(command: Command)
     assert "so set CHECK_X_KEY." in command.run(f"--init {line}") and "hunter2" not in FILE.read_text()
     options = command.parse(CHECK_X_KEY="hunter2hunter")
     assert options.installation.setups[0].words == ("echo", "${HOME}")
-    assert replace(options, file=None, installation=None) == replace(expected, installation=None)
+    assert replace(options, file=None, installation=None, policy=expected.policy) == replace(
+        expected, installation=None
+    )
 
 
 def test_init_writes_a_count_as_an_integer(command: Command) -> None:

@@ -7,8 +7,8 @@ import pytest
 from argosy._diagnosis.traffic.samples import Outcome
 from argosy._faults.check.judging.attempts import Attempt
 from argosy._faults.engine.causes.explain import build_scene
-from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.changes.running import Failure
+from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.judges.requests import is_quiet
 from argosy._faults.engine.traffic.command import _Runs
 from argosy._faults.engine.traffic.network.commands import Run
@@ -60,7 +60,7 @@ def test_a_command_that_cannot_run_is_rejected(text: str, problem: str) -> None:
 def test_a_command_that_never_ends_is_not_waited_for_twice(has_timed_out: bool, slack_s: float) -> None:
     failure = Failure("was stopped: at last", "its: output", has_timed_out)
     host = SimpleNamespace(read_runs=lambda: [Run(0.0), Run(0.0, 600.0, failure)], stop=list)
-    samples: list[CommandRun] = []
+    samples: list[Request] = []
     (runs := _Runs(host, NAME, samples.append)).stop()
     assert runs.slack_s == slack_s
     assert [(each.error, each.output) for each in samples] == [(failure.ending, failure.output)]
