@@ -41,10 +41,10 @@ exits-during-requests:
   about: The server exits on SIGTERM without finishing its slow requests.
   finds: [cuts-requests-in-flight]
   only: [scale-down]
-  options: [--rate=2]
   container: {lifecycle: {preStop: {exec: null, sleep: {seconds: 3}}}}
   replace:
     index.php: {usleep(50000): sleep(3)}
+    fpm.conf: {max_children = 8: max_children = 40}
   apps: {php: {}}
 rejects-kept-connections:
   about: After SIGTERM, the server rejects the requests on its open connections instead of closing those.
