@@ -175,8 +175,8 @@ retry-storm:
 data-beside-volume:
   about: The database writes beside its PVC, so a restart loses its tables.
   finds: [data-lost-with-pod statefulset/postgres]
-  # With no other scenario, the check could not pass in any case.
-  only: [scale-down:web, dependency-restarts:postgres]
+  # If this scenario is not covered, --only makes the check inconclusive, while a whole check would pass.
+  only: [dependency-restarts:postgres]
   options: [--recovery-timeout=15s]
   replace:
     postgres.yaml: {cd /data: cd /tmp}

@@ -49,7 +49,7 @@ exits-during-requests:
 rejects-kept-connections:
   about: After SIGTERM, the server rejects the requests on its open connections instead of closing those.
   finds: [drops-kept-connections]
-  only: [scale-down]
+  only: [rollout]  # A scale-down may spare the pod that has the connections.
   requests: [--request=GET service/api/items]
   replace:
     server.mjs:
@@ -64,7 +64,7 @@ rejects-kept-connections:
 shell-keeps-sigterm:
   about: A shell starts the server without exec, so it serves its open connections until it is killed.
   finds: [ignores-sigterm]
-  only: [scale-down]
+  only: [rollout]
   requests: [--request=GET service/web/items]
   options: [--rate=20]
   workload: {pod: {terminationGracePeriodSeconds: 8}}
