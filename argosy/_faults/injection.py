@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Final, Literal, Unpack
 
+from argosy._base.callbacks import require_plain
 from argosy._kube.objects import meta
 from argosy.deploy.faults import inject, lapses, links, runner, schedule
 from argosy.deploy.faults.api_fault_options import ApiFaultOptions
@@ -87,7 +88,8 @@ class Injection:
         """
         self._layout = Layout(cluster)
         self._objects = FaultObjects.of_cluster(cluster)
-        self._objects.on_lapse, self._objects.on_unraised_miss = on_lapse, on_unraised_miss
+        self._objects.on_lapse = require_plain(on_lapse, "on_lapse")
+        self._objects.on_unraised_miss = require_plain(on_unraised_miss, "on_unraised_miss")
         self._reported: set[lapses.Notice] = set()
         self.api_faults: list[InjectedApiFault] = []
         """The faults that `api` has injected."""

@@ -140,10 +140,7 @@ def test_every_callback_of_the_public_interface_is_listed() -> None:
 
 
 @pytest.mark.parametrize("name", REJECTED)
-def test_an_async_function_is_rejected(name: str, request: pytest.FixtureRequest) -> None:
-    if name.startswith("Injection"):
-        request.applymarker(pytest.mark.xfail(reason="The constructor of Chaos does not check its callbacks."))
-
+def test_an_async_function_is_rejected(name: str) -> None:
     async def callback(*_: object) -> None: ...
 
     with pytest.raises((TypeError, ValueError), match="be async"), warnings.catch_warnings(action="ignore"):

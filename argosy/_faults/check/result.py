@@ -60,8 +60,8 @@ class CheckRisk(msgspec.Struct):
 class Excused(msgspec.Struct):
     """The harm of one kind that an allowance has excused in a scenario.
 
-    `allowance` is its name, such as `lost-pod`, and `reason` says why such harm is no finding. `harm` is the kind, such
-    as `failed-request`, of which there were `count`. `pods` are those that it happened in, as far as that is known.
+    `allowance` is its name, such as `lost-pod`, and `reason` says why such harm is no finding. `harm` is the kind,
+    such as `failed-request`, of which there were `count`. `pods` are those that it happened in, if that is known.
     """
 
     allowance: str

@@ -7,7 +7,7 @@ import inspect
 import json
 import tempfile
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any, Final
 
 from argosy._base import cluster_environment
@@ -43,6 +43,8 @@ async def call_function(function: Callable[..., Any], *arguments: object) -> Any
         return list(found) if isinstance(found, Iterator) else found
 
     result = await asyncio.wrap_future(_start_thread(call))
+    if isinstance(result, AsyncIterator):  # An async generator runs only as far as it is read.
+        return [each async for each in result]
     return await result if inspect.iscoroutine(result) else result
 
 

@@ -11,6 +11,7 @@ from typing import Final
 from argosy._base.errors import describe_error
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.why.explanation import sanitize_line
+from argosy._faults.engine.changes.running import run_command
 from argosy._faults.engine.user_code import call_function
 from argosy.deploy.faults.fault import FaultError
 
