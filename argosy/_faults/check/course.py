@@ -60,9 +60,8 @@ class Course:
                 validate_setup(options)
                 if options.installation:
                     own = options.namespace, options.targets, bool(options.steps), options.recovery_timeout_s
-                    installing = install_on_temporary_cluster(
-                        Order(options.installation, *own), logbook, self.stop, self.progress
-                    )
+                    order = Order(options.installation, *own, options.policy or Policy())
+                    installing = install_on_temporary_cluster(order, logbook, self.stop, self.progress)
                     installed = await stack.enter_async_context(installing)
                 try:
                     first = await self._open(stack, installed, logbook, self.stop, self.progress)

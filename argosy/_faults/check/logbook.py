@@ -10,7 +10,7 @@ from enum import StrEnum
 from argosy._diagnosis.traffic.scene import Scene
 from argosy._faults.check.planning import Planned
 from argosy._faults.engine.application.topology import Topology
-from argosy._faults.engine.evidence import Evidence, Request
+from argosy._faults.engine.evidence import Cause, Evidence, Request
 from argosy._kube.objects.types import JsonObject
 
 
@@ -138,6 +138,8 @@ class Logbook:
     report: str = ""
     evidence: str = ""
     kept: str = ""
+    defects: list[Cause] = field(default_factory=list)
+    """What is wrong with the rendered objects, so that their pods could not start in production."""
 
     def add_run(self, run: Run) -> int:
         """Add a run, and return its number."""

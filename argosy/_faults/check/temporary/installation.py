@@ -4,12 +4,13 @@ import asyncio
 import contextlib
 import itertools
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._base.well_known import cluster_name_flag
+from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.refusals import blame_refusals
 from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.options import Installation
@@ -45,6 +46,7 @@ class Order:
     targets: Sequence[str]
     has_steps: bool
     recovery_timeout_s: float
+    policy: Policy = field(default_factory=Policy)
 
 
 class NoPods(Exception):
@@ -59,6 +61,8 @@ class Installed:
         self._cluster, self._order, self._logbook = cluster, order, logbook
         self.cluster = cluster.name
         self.namespace = order.namespace
+        self.namespaces: Sequence[str] = ()
+        """All namespaces that `-f` has installed into, including the one that is checked."""
         self.targets: Sequence[str] = ()
         self.upgrades: Sequence[Sequence[str]] = ()
         self.objects: Sequence[JsonObject] = ()
@@ -152,6 +156,7 @@ class Installed:
         self.namespace = (
             self.namespace if self._order.targets and sources.uses(self.namespace) else sources.choose_namespace()
         )
+        self.namespaces = sorted({self.namespace, *map(sources.inventory.locate, sources.objects)})
         self.targets = self._order.targets or sources.list_targets(self.namespace)
         self.objects = [
             each for each in sources.objects if (meta.namespace(each) or sources.namespace) == self.namespace
