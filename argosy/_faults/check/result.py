@@ -14,7 +14,7 @@ class CheckFinding(msgspec.Struct):
     those names with commas between them, as `--accept` takes them. `replay` is a command that runs the scenario
     again. `fix` describes a change to the manifests, `patch` is that change, and `trial` says what happened with it.
     `is_fixed` is whether it cured the scenario, or None if that is not known. `advice` is a change that was not
-    tried.
+    tried. `output` is the end of what the last failed run of a `--traffic` command printed.
     """
 
     id: str
@@ -32,6 +32,7 @@ class CheckFinding(msgspec.Struct):
     is_accepted: bool = False
     replay: str = ""
     names: list[str] = []
+    output: str = ""
 
 
 class CheckRisk(msgspec.Struct):

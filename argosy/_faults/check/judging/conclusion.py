@@ -11,7 +11,7 @@ from argosy._faults.check.judging.records import Record, TrialResult, list_recor
 from argosy._faults.check.judging.risks import drop_reported, find_risks_of_version
 from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.result import CheckFinding, CheckResult, CheckRisk, ScenarioResult
-from argosy._faults.engine.causes.explain import list_facts
+from argosy._faults.engine.causes.facts import list_facts
 from argosy._faults.engine.evidence import Cause, Fix
 from argosy._faults.engine.needs import measure_needs
 

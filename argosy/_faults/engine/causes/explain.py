@@ -1,19 +1,16 @@
 """Chooses the rules for a failure. Those that need no dependency are in `argosy._diagnosis.traffic`."""
 
 import math
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
 from argosy._diagnosis.traffic import availability, exits, lineup, startup
-from argosy._diagnosis.traffic.scene import Explained, Loss, Scene, format_errors, format_seconds, group
-from argosy._diagnosis.why.rules.phrases import format_list
+from argosy._diagnosis.traffic.scene import Explained, Loss, Scene
 from argosy._faults.engine.causes import outages, recovery, steps, stuck, writes
 from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Symptom
 
-MAX_FACTS: Final = 8
 MAX_UNEXPLAINED_SHARE: Final = 0.2
 
 
@@ -103,30 +100,3 @@ def build_scene(evidence: Evidence) -> Scene:
         evidence.endpoint_delay_s,
         evidence.is_temporary,
     )
-
-
-def list_facts(evidence: Evidence, failure: Failure) -> list[str]:
-    """Return what was observed around a failure that has no known cause, as sentences without a final period."""
-
-    def when(at_s: float) -> str:
-        return f"{format_seconds(at_s - evidence.fault_s)} into the scenario"
-
-    facts = []
-    for name, lost in group((each for each in failure.requests if each.has_failed), lambda each: each.name).items():
-        span = format_seconds(lost[-1].sent_s - lost[0].sent_s)
-        facts.append(f"{name} failed ({format_errors(lost)}) for {span}, starting {when(lost[0].sent_s)}")
-    counts = Counter(each.pod or "no known pod" for each in failure.requests)
-    if counts:
-        facts.append(f"They went to {format_list(f'{pod} ({count})' for pod, count in counts.most_common())}")
-    for pod in (each for each in evidence.pods if each.name in counts or each.name in failure.pods):
-        happened = [(pod.created_s, "was created"), (pod.deleted_s, "was deleted")]
-        happened += [(at_s, "became ready" if is_ready else "was not ready") for at_s, is_ready in pod.ready[1:]]
-        happened += [(each.at_s, f"exited with code {each.code}") for each in pod.exits]
-        during = sorted((at_s, text) for at_s, text in happened if at_s is not None and at_s >= evidence.fault_s)
-        story = format_list(f"{text} after {format_seconds(at_s - evidence.fault_s)}" for at_s, text in during)
-        facts.append(f"{pod.name} on {pod.node or 'no node'} {story if during else 'did not change'}")
-        for last in evidence.facts.get(pod.name, ())[-1:]:
-            failing = [f"{each.address}:{each.port} ({each.outcome})" for each in last.failing_connections()]
-            failing += [f"{each.name} ({each.outcome})" for each in last.failing_lookups()]
-            facts[-1] += f"; it last failed to reach {format_list(failing)}" if failing else ""
-    return [*filter(None, [evidence.stuck]), *facts][:MAX_FACTS]

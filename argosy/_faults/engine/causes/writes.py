@@ -1,17 +1,21 @@
 """Explains acknowledged writes and jobs that were lost, by the pod that ended or the fault that held meanwhile."""
 
+import itertools
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from argosy._diagnosis.traffic.scene import format_seconds, group, shorten
 from argosy._diagnosis.why.rules.phrases import pluralize
-from argosy._faults.engine.causes.outages import describe_fault, name_dependency
+from argosy._faults.engine.causes import dropped_writes
 from argosy._faults.engine.evidence import Category, Cause, Evidence, PodTimeline, Write
 from argosy._kube.objects import meta, storage
 
 SLACK_S: Final = 1.0
 """The resolution of the time of a container's exit."""
 NEAR_S: Final = 3.0
+MAX_BUFFERED_S: Final = 10.0
+"""For how long a server may hold a write while it stores later ones."""
+MIN_SKIPPED: Final = 2
 _KILLED: Final = 137
 _AFTER_GRACE: Final = "was killed at the end of its grace period"
 
@@ -25,18 +29,89 @@ class _End(NamedTuple):
 
 
 def explain_lost_writes(evidence: Evidence, lost: Sequence[Write]) -> list[Cause]:
-    """Return the causes, starting with the one that explains most."""
-    if stopped := _describe_stopped_consumer(evidence, lost):
-        return [stopped]
-    ends = sorted(_list_ends(evidence), key=lambda each: each.at_s)
-    starting = group(lost, lambda write: _find_starting_workload(evidence, ends, write))
-    lost = starting.pop(None, [])
-    blamed = group(lost, lambda write: _find_end(evidence, ends, write))
-    causes = [_describe_start(workload, writes) for workload, writes in starting.items() if workload]
-    for index, writes in sorted(blamed.items(), key=lambda item: -len(item[1])):
-        cause = _describe_outage(evidence, writes) if index is None else _describe_end(evidence, ends[index], writes)
-        causes += [cause] if cause else []
-    return causes
+    """Return the causes, starting with the one that explains most. They need not explain every write."""
+    return [cause for cause, _ in assign_lost_writes(evidence, lost)]
+
+
+def list_unexplained_writes(evidence: Evidence, lost: Sequence[Write]) -> list[Write]:
+    """Return the lost writes that no cause of `explain_lost_writes` explains."""
+    explained = {id(write) for _, writes in assign_lost_writes(evidence, lost) for write in writes}
+    return [each for each in lost if id(each) not in explained]
+
+
+def assign_lost_writes(evidence: Evidence, lost: Sequence[Write]) -> list[tuple[Cause, Sequence[Write]]]:
+    """Return each cause with the writes that it explains, the greatest first. A write has at most one cause."""
+    rules = (
+        dropped_writes.explain_stopped_consumer,
+        _explain_backlog,
+        _explain_starts,
+        _explain_ends,
+        dropped_writes.explain_outage,
+    )
+    found: list[tuple[Cause, Sequence[Write]]] = []
+    for rule in rules:
+        found += rule(evidence, lost)
+        taken = {id(write) for _, writes in found for write in writes}
+        lost = [each for each in lost if id(each) not in taken]
+    return sorted(found, key=lambda each: -len(each[1]))
+
+
+def _explain_backlog(evidence: Evidence, lost: Sequence[Write]) -> Iterator[tuple[Cause, Sequence[Write]]]:
+    """Explain an unbroken series of lost jobs from the end of a worker's pods until the next one's start."""
+    # The queue may go on handing jobs to the connections of a worker that is cut off, and may itself be down.
+    if evidence.category is Category.OUTAGE or (evidence.category is Category.LOSS and evidence.lost_nodes):
+        return
+    ends, undone = _list_ends(evidence), {each.key for each in lost if each.seen_s is None}
+    ordered = sorted(evidence.writes, key=lambda each: each.done)
+    groups = [list(same) for _, same in itertools.groupby(ordered, lambda each: each.key in undone)]
+    for series, later in itertools.pairwise(groups):
+        if series[0].key not in undone or not later[0].is_kept:
+            continue
+        for workload in evidence.workers:
+            gap = _find_gap(evidence, ends, workload)
+            skipped = [each for each in series if gap and each.request.sent_s > gap[0]]
+            if gap and len(skipped) >= MIN_SKIPPED and series[0].done <= gap[1] <= later[0].done + SLACK_S:
+                keys = {each.key for each in series}
+                yield _describe_backlog(workload, series, skipped), [each for each in lost if each.key in keys]
+                break
+
+
+def _find_gap(evidence: Evidence, ends: Sequence[_End], workload: str) -> tuple[float, float] | None:
+    """Return when the last of a workload's earlier pods ended, and when a container of it started after that."""
+    pods = [each for each in evidence.pods if each.workload == workload]
+    old = [each for each in pods if each.existed(evidence.fault_s - SLACK_S)]
+    ended_s = [each.at_s for each in ends if any(each.pod is pod for pod in old)]
+    if not old or len(ended_s) < len(old):
+        return None
+    since_s = max(evidence.fault_s, max(ended_s) - SLACK_S)
+    starts_s = [at_s for pod in pods for at_s, _ in pod.starts if at_s >= since_s]
+    return (max(ended_s), min(starts_s)) if starts_s else None
+
+
+def _describe_backlog(workload: str, series: Sequence[Write], skipped: Sequence[Write]) -> Cause:
+    text = (
+        f"{shorten(workload)} skips the jobs that wait when it starts: {len(series)} keys in a row were lost, "
+        f"of which {len(skipped)} came after its earlier pods had ended, and later ones were kept"
+    )
+    advice = (
+        "Let a new worker continue where the last one stopped, and not at the newest message: use a durable "
+        "subscription, or a consumer group with a fixed name and committed offsets."
+    )
+    return Cause("job-lost-at-start", workload, text, advice)
+
+
+def _explain_starts(evidence: Evidence, lost: Sequence[Write]) -> Iterator[tuple[Cause, Sequence[Write]]]:
+    ends = _list_ends(evidence)
+    for workload, writes in group(lost, lambda write: _find_starting_workload(evidence, ends, write)).items():
+        if workload:
+            yield _describe_start(workload, writes), writes
+
+
+def _explain_ends(evidence: Evidence, lost: Sequence[Write]) -> Iterator[tuple[Cause, Sequence[Write]]]:
+    ends = _list_ends(evidence)
+    for index, writes in group(lost, lambda write: _find_end(evidence, ends, write)).items():
+        if index is not None:
+            yield _describe_end(evidence, ends[index], writes), writes
 
 
 def _is_overtaken(evidence: Evidence, write: Write) -> bool:
@@ -69,34 +144,25 @@ def _describe_start(workload: str, writes: Sequence[Write]) -> Cause:
     return Cause("job-lost-at-start", workload, text, "Take no job from the queue until the pod can handle it.")
 
 
-def _describe_stopped_consumer(evidence: Evidence, lost: Sequence[Write]) -> Cause | None:
-    """Blame the workers if nothing has been finished since some moment of an outage, although that is over."""
-    if evidence.dependency is None or evidence.category is not Category.OUTAGE:
-        return None
-    later = [each for each in evidence.writes if each.done > evidence.healed_s + evidence.request_timeout_s]
-    workers = [each for each in evidence.workers if each in evidence.dependency.users]
-    if not workers or not later or any(each.seen_s is not None for each in (*later, *lost)):
-        return None
-    text = (
-        f"{', '.join(map(shorten, workers))} finishes no job any more: {describe_fault(evidence)}, and none of the "
-        f"{pluralize(len(later), 'key')} from well after that was found"
-    )
-    advice = f"Give the wait for jobs a timeout or keep-alives, and reconnect to {name_dependency(evidence)} or exit."
-    return Cause("consumer-stopped", workers[0], text, advice)
+def _list_ends(evidence: Evidence) -> list[_End]:
+    """Return the first end of each pod, in the order of their times."""
+    return sorted(filter(None, (_read_end(evidence, each) for each in evidence.pods)), key=lambda each: each.at_s)
 
 
-def _list_ends(evidence: Evidence) -> Iterator[_End]:
-    for pod in evidence.pods:
-        main = {each["name"] for each in meta.spec(pod.pod).get("containers") or ()}  # An init container ends anyway.
-        exits = [each for each in pod.exits if each.at_s >= evidence.fault_s - SLACK_S and each.container in main]
-        if evidence.category is Category.LOSS and pod.name in evidence.hit:
-            yield _End(evidence.fault_s, pod, "was cut off with its node" if evidence.lost_nodes else "was killed")
-        elif exits and exits[0].at_s < (pod.deleted_s or evidence.ended_s) - SLACK_S:
-            yield _End(exits[0].at_s, pod, f"exited with code {exits[0].code}")
-        elif pod.deleted_s and pod.deleted_s >= evidence.fault_s - SLACK_S:
-            is_killed = any(each.code == _KILLED for each in exits)
-            ended_s = max([each.at_s for each in exits] or [pod.gone_s or pod.deleted_s])
-            yield _End(ended_s, pod, _AFTER_GRACE if is_killed else "stopped")
+def _read_end(evidence: Evidence, pod: PodTimeline) -> _End | None:
+    main = {each["name"] for each in meta.spec(pod.pod).get("containers") or ()}  # An init container ends anyway.
+    exits = [each for each in pod.exits if each.at_s >= evidence.fault_s - SLACK_S and each.container in main]
+    if evidence.category is Category.LOSS and pod.name in evidence.hit:
+        if evidence.lost_nodes:
+            return _End(evidence.fault_s, pod, "was cut off with its node")
+        return _End(exits[0].at_s if exits else evidence.fault_s, pod, "was killed")
+    if exits and exits[0].at_s < (pod.deleted_s or evidence.ended_s) - SLACK_S:
+        return _End(exits[0].at_s, pod, f"exited with code {exits[0].code}")
+    if pod.deleted_s and pod.deleted_s >= evidence.fault_s - SLACK_S:
+        is_killed = any(each.code == _KILLED for each in exits)
+        ended_s = max([each.at_s for each in exits] or [pod.gone_s or pod.deleted_s])
+        return _End(ended_s, pod, _AFTER_GRACE if is_killed else "stopped")
+    return None
 
 
 def _find_end(evidence: Evidence, ends: Sequence[_End], write: Write) -> int | None:
@@ -104,12 +170,24 @@ def _find_end(evidence: Evidence, ends: Sequence[_End], write: Write) -> int | N
     if write.seen_s is None and _is_during_outage(evidence, write):
         return None
     known_s = write.seen_s or write.request.sent_s
-    later = [index for index, each in enumerate(ends) if each.at_s + SLACK_S >= known_s]
-    # A worker whose node is cut off, or that is about to be noticed as dead, may still be handed a job.
-    if not later and evidence.category is Category.LOSS and known_s <= evidence.healed_s:
-        later = list(range(len(ends)))
+    possible = [index for index, each in enumerate(ends) if _may_have_held(evidence, each, write)]
+    later = [index for index in possible if ends[index].at_s + SLACK_S >= known_s]
+    # A worker whose node is cut off may still be handed a job.
+    if not later and evidence.category is Category.LOSS and evidence.lost_nodes and known_s <= evidence.healed_s:
+        later = possible
     own = (index for index in later if ends[index].pod.name == write.request.pod)
     return next(own, later[0] if later else None)
+
+
+def _may_have_held(evidence: Evidence, end: _End, write: Write) -> bool:
+    """Return whether a pod can have had the only copy of a write when it ended."""
+    if write.seen_s is not None or end.pod.workload in evidence.workers:
+        return True
+    if end.at_s - write.done > MAX_BUFFERED_S and _is_overtaken(evidence, write):
+        return False
+    # Another replica than the one that acknowledged it has never had it.
+    siblings = {each.name for each in evidence.pods if each.workload == end.pod.workload} - {end.pod.name}
+    return write.request.pod not in siblings
 
 
 def _is_during_outage(evidence: Evidence, write: Write) -> bool:
@@ -120,12 +198,15 @@ def _is_during_outage(evidence: Evidence, write: Write) -> bool:
 
 def _describe_end(evidence: Evidence, end: _End, writes: Sequence[Write]) -> Cause:
     name, count = shorten(end.pod.workload), pluralize(len(writes), "key")
-    moment = f"{end.pod.name} {end.how} {format_seconds(end.at_s - evidence.fault_s)} into the scenario"
+    moment = f"{end.pod.name} {end.how}"
+    if evidence.category is not Category.LOSS:  # A loss is what begins its scenario.
+        moment += f" {format_seconds(end.at_s - evidence.fault_s)} into the scenario"
     if seen := [each.seen_s for each in writes if each.seen_s is not None]:
         text = f"{name} loses data with its pod: {pluralize(len(seen), 'key')} had been found before {moment}"
         # The two have different names, so that accepting the loss of recent writes does not accept that of all.
         if storage.pod_pvc_names(end.pod.pod):
-            rule, advice = "unsynced-data-lost", "Keep the data on its PVC, and sync it before acknowledging it."
+            rule = "unsynced-data-lost"
+            advice = "It has a PVC. Check that the data is on that, and that a write is synced before its response."
         else:
             rule, advice = "data-lost-with-pod", "Keep the data on a PVC or in a database."
         if end.how == _AFTER_GRACE:
@@ -135,8 +216,8 @@ def _describe_end(evidence: Evidence, end: _End, writes: Sequence[Write]) -> Cau
     if end.pod.workload in evidence.workers:
         text = f"{name} loses the jobs that it has taken: {moment}, and nothing finished the work on {count}"
         advice = (
-            "Acknowledge a job only once it is done, and have the queue hand out again what a dead worker held, as "
-            "Celery does with `task_acks_late`. If that takes longer, raise --recovery-timeout."
+            "The queue did not hand these jobs out again. If the worker acknowledges a job when it takes it, do that "
+            "once it is done. Otherwise, shorten the queue's visibility timeout, or raise --recovery-timeout."
         )
         return Cause("job-lost-with-worker", end.pod.workload, text, advice)
     text = f"{name} loses what it has accepted but not stored: {moment}, with {count} acknowledged, {last}"
@@ -144,20 +225,3 @@ def _describe_end(evidence: Evidence, end: _End, writes: Sequence[Write]) -> Cau
         "Respond only once the write or job is stored where it outlives the pod, and not in a buffer or a thread."
     )
     return Cause("accepted-before-stored", end.pod.workload, text, advice)
-
-
-def _describe_outage(evidence: Evidence, writes: Sequence[Write]) -> Cause | None:
-    if evidence.category is not Category.OUTAGE:
-        return None
-    during = [each for each in writes if each.done >= evidence.fault_s and each.request.sent_s <= evidence.healed_s]
-    dependency, first = name_dependency(evidence), min(writes, key=lambda each: each.done)
-    front = next((pod.workload for pod in evidence.pods if pod.name == first.request.pod), "")
-    offset_s = first.done - evidence.fault_s
-    when = f"{format_seconds(abs(offset_s))} {'after' if offset_s > 0 else 'before'} that began"
-    text = (
-        f"work is dropped instead of retried: {describe_fault(evidence)}, and {first.request.pod or 'a pod'} "
-        f"acknowledged the first of {pluralize(len(writes), 'lost key')} {when}"
-    )
-    advice = f"Fail the request if {dependency} has not stored it, and let a worker retry a job that has failed."
-    is_near = during or any(abs(each.done - evidence.fault_s) < evidence.request_timeout_s for each in writes)
-    return Cause("dropped-on-error", front, text, advice) if is_near else None

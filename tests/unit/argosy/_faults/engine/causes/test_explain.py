@@ -5,7 +5,7 @@ import functools
 import pytest
 
 from argosy._diagnosis.pod_facts import Connections, Lookups, OpenConnections
-from argosy._faults.engine.causes.explain import list_facts
+from argosy._faults.engine.causes.facts import list_facts
 from argosy._faults.engine.evidence import Cause, Exit, Failure, PodEvent, Symptom
 from argosy.control_plane.apiserver.types.patch import strategic
 from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
