@@ -89,7 +89,11 @@ def main(arguments: Sequence[str]) -> int:
     try:
         # A whole check starts as many clusters as the machine has room for, so it runs alone.
         _run_all(runs, [each for each in waiting if not each.mistake], 1)
-        _run_all(runs, [each for each in waiting if each.mistake], options.parallel)
+        mistakes = [each for each in waiting if each.mistake]
+        # The check does not judge a burst during which the CPUs were nearly all in use.
+        bursts = [each for each in mistakes if "--only=burst" in each.flags]
+        _run_all(runs, [each for each in mistakes if each not in bursts], options.parallel)
+        _run_all(runs, bursts, max(1, options.parallel // 2))
     except KeyboardInterrupt:
         print("The exam was interrupted. Run it again to resume.")
     results = [(case, record.result) for case in cases if (record := runs.read(case))]

@@ -108,7 +108,6 @@ one-pod-on-every-node:
 bare-manifest:
   about: The server has no PodDisruptionBudget, spread or probes, and its manifest sets the replicas of an autoscaler.
   finds: [risk no-pdb, risk not-spread, risk no-readiness-probe, risk replicas-undo-autoscaling]
-  only: [scale-down]
   workload: {pdb: null, isSpread: false}
   container: {startupProbe: null, readinessProbe: null}
   values:
@@ -123,4 +122,4 @@ bare-manifest:
           maxReplicas: 4
   apps:
     go: {only: [pod-kill:prices]}
-    php: {only: [burst], options: [--outage=2s]}
+    php: {only: [pod-kill]}

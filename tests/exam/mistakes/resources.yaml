@@ -115,7 +115,7 @@ short-keep-alive:
 certificate-read-once:
   about: The server reads its certificate only when it starts.
   finds: [risk certificate-not-reloaded]
-  only: [scale-down]
+  only: [pod-kill]
   options: [--recovery-timeout=10s, --timeout=5s]
   workload: {volumes: {tls: {secret: {secretName: tls}}}, mounts: {tls: /tls}}
   values:

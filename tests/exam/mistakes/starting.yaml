@@ -35,6 +35,8 @@ connects-only-at-start:
   only: [start-without-dependency:postgres]
   options: [--outage=6s, --recovery-timeout=10s, --timeout=5s]
   container: {startupProbe: {failureThreshold: 15}}
+  # The first pods must find their database.
+  values: {migrate: [sh, -c, "until nc -w 1 postgres 5432 </dev/null; do sleep 1; done"]}
   replace:
     server.mjs:
       "const app = express();": |

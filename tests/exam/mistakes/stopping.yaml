@@ -65,7 +65,7 @@ shell-keeps-sigterm:
   about: A shell starts the server without exec, so it serves its open connections until it is killed.
   finds: [ignores-sigterm]
   only: [rollout]
-  requests: [--request=GET service/web/items]
+  requests: [--request=POST service/web/items]  # A client would send a GET again.
   options: [--rate=20]
   workload: {pod: {terminationGracePeriodSeconds: 8}}
   container:
