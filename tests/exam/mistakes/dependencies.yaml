@@ -184,7 +184,7 @@ data-beside-volume:
 cron-job-without-deadline:
   about: A CronJob waits for the database without a timeout, and its runs may overlap.
   finds: [risk cron-job-piles-up cronjob/report]
-  only: [dependency-hangs]
+  only: [cron-job-hangs]
   options: [--outage=8s]
   values:
     objects:

@@ -53,7 +53,12 @@ worker-skips-backlog:
   finds: [job-lost-at-start deployment/worker]
   only: [rollout:worker]
   options: [--recovery-timeout=12s]
-  values: {workloads: {worker: {spec: {strategy: {type: Recreate, rollingUpdate: null}}}}}
+  values:
+    workloads:
+      worker:
+        spec: {strategy: {type: Recreate, rollingUpdate: null}}
+        # The check's first orders must come after the first workers have started.
+        containers: {worker: {readinessProbe: {exec: {command: ["true"]}, initialDelaySeconds: 6, periodSeconds: 2}}}
   replace:
     worker.rb: {"stopping = false": "sleep 2\nDatabase.query('DELETE FROM orders')\nstopping = false"}
   apps: {ruby: {}}

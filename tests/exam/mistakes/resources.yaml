@@ -108,14 +108,14 @@ probes-queue-behind-requests:
 short-keep-alive:
   about: The server closes an idle connection long before the ingress stops reusing it.
   finds: [risk closes-idle-connections]
-  only: [scale-down]
+  only: [idle-connections]
   replace:
     nginx.conf: {keepalive_timeout 75s: keepalive_timeout 2s}
   apps: {php: {}}
 certificate-read-once:
   about: The server reads its certificate only when it starts.
   finds: [risk certificate-not-reloaded]
-  only: [pod-kill]
+  only: [certificate-renewal]
   options: [--recovery-timeout=10s, --timeout=5s]
   workload: {volumes: {tls: {secret: {secretName: tls}}}, mounts: {tls: /tls}}
   values:
