@@ -504,7 +504,8 @@ class Cluster(BaseCluster):
         are `namespace`, `requests`, `headers`, `optional`, `rate`, `timeout_s`, `steps`, `step_until`, `trust_steps`,
         `singletons`, `only`, `fixes`, `outage_s`, `recovery_timeout_s`, `strict`, `accept`, `report`, `junit`,
         `summary`, `traffic` and `protos`.
-        A step is a command line, a list of words or a function, and is not undone.
+        A step is a command line, a list of words or a function, and is not undone. To limit the downtime of
+        singletons, pass a mapping to seconds or `None`, as in `singletons={"deployment/admin": 30}`.
 
         Raises `CheckFailed` if the check fails or is inconclusive, unless `must_pass` is false.
         """

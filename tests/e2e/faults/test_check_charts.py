@@ -26,7 +26,8 @@ def check(directory: Path, *words: str) -> subprocess.CompletedProcess[str]:
 def test_a_production_chart_is_installed_patched_and_logged_into(tmp_path: Path) -> None:
     requests = ("--request=GET ingress/web/", "--request=GET httproute/web/")
     login = ("--setup=./login.sh", "-H", "Authorization: Basic {setup.token}")
-    done = check(tmp_path, "-f", "chart", "--patch=fix.yaml", *login, *requests, "--only=scale-down")
+    provided = "--provided=secret/db,secret/shop-tls,configmap/settings,serviceaccount/irsa"
+    done = check(tmp_path, "-f", "chart", provided, "--patch=fix.yaml", *login, *requests, "--only=scale-down")
     assert done.returncode == 0, done.stderr + done.stdout
     result = json.loads(done.stdout)
     assert {" ".join(each.split(",")[0].split()[:2]) for each in result["stand_ins"]} == {
@@ -45,11 +46,22 @@ def test_a_production_chart_is_installed_patched_and_logged_into(tmp_path: Path)
 @pytest.mark.timeout(900)
 def test_a_hook_that_the_pods_wait_for_runs_and_a_failure_keeps_its_evidence(tmp_path: Path) -> None:
     """The pod waits for a Secret that a post-install hook may create. That fails, because of a placeholder."""
-    done = check(tmp_path, "-f", "broken")
+    done = check(tmp_path, "-f", "broken", "--provided=secret/database")
     assert done.returncode == 2, done.stderr + done.stdout
     assert "cannot parse the URL" in done.stderr and "Secret database, with placeholders for url" in done.stderr
     (saved,) = tmp_path.glob("argosy-results/*/recording.html")
     assert "kubectl " not in done.stderr and not any(each in saved.parent.name for each in list_clusters())
+
+
+@pytest.mark.timeout(900)
+def test_an_object_that_may_appear_gets_no_stand_in_and_must_exist_after_the_setup(tmp_path: Path) -> None:
+    """A role could create the Secret, but nothing does. The set-up can create the ConfigMap, so that had no stand-in."""
+    setup = "--setup=kubectl create configmap seeded"
+    done = check(tmp_path, "-f", "awaiting.yaml", setup, "--timeout=1s", "--recovery-timeout=2s")
+    assert done.returncode == 3, done.stderr + done.stdout
+    result = json.loads(done.stdout)
+    (doubt,) = result["doubts"]
+    assert "\nprovided: [secret/generated]\n" in doubt and result["stand_ins"] == []
 
 
 @pytest.mark.timeout(900)

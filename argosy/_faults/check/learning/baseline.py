@@ -13,9 +13,10 @@ from argosy._faults.check.judging.reach import Reach, list_dead_routes, list_dou
 from argosy._faults.check.learning.default_requests import Candidate
 from argosy._faults.check.learning.request_search import RequestSearch
 from argosy._faults.check.logbook import Logbook
+from argosy._faults.check.options import Singleton
 from argosy._faults.engine.application.groups import Group, list_behind
 from argosy._faults.engine.application.patience import is_pulling, measure_start_s
-from argosy._faults.engine.application.singletons import find_singletons
+from argosy._faults.engine.application.singletons import find_max_downtimes, find_singletons
 from argosy._faults.engine.application.topology import Survey, is_called, learn_topology
 from argosy._faults.engine.audit import audit_writes
 from argosy._faults.engine.bench import Bench
@@ -53,7 +54,7 @@ class Wishes:
     """Whether that has requests, and not only commands."""
     headers: Sequence[str] = field(default=(), repr=False)
     optional: Sequence[str] = ()
-    singletons: Sequence[str] = ()
+    singletons: Sequence[Singleton] = ()
 
 
 async def run_baseline(bench: Bench, wishes: Wishes, logbook: Logbook) -> tuple[list[Request], set[str]]:
@@ -265,7 +266,9 @@ async def _learn(bench: Bench, wishes: Wishes, logbook: Logbook, since_s: float,
         bench.settings.is_temporary,
     )
     bench.topology = topology = learn_topology(survey, wishes.optional)
-    topology.singletons = find_singletons(wishes.singletons, topology, survey)
+    topology.singletons = find_singletons([each.workload for each in wishes.singletons], topology, survey)
+    limits = [(each.workload, each.max_downtime_s) for each in wishes.singletons]
+    topology.max_downtimes_s = find_max_downtimes(limits, survey)
     await bench.application.journal.lock(
         f"{each.namespace}:{each.workload}" for each in topology.dependencies if each.workload
     )

@@ -30,6 +30,19 @@ _EVENTUALLY: Final = Option(
     Kind.REQUEST, "REQUEST", heading="Request",
     description="A request that must succeed for each {key} that this request has written.",
 )  # fmt: skip
+MAX_DOWNTIME: Final = Option(
+    "--max-downtime", 0.0, "How long the --singleton before it may have no serving pod. By default, it only has to "
+    "recover.", Kind.DURATION, "DURATION", heading="Scenario", limits=(0.001, 3600),
+    description="How long this singleton may have no serving pod, such as 30s. By default, it only has to recover.",
+)  # fmt: skip
+
+
+@dataclass(frozen=True)
+class Singleton:
+    """One workload of `--singleton`, with the limit that follows it."""
+
+    workload: str
+    max_downtime_s: float | None = None
 
 
 # The declarations are a table, which one argument on each line would make three times as long.
@@ -71,6 +84,9 @@ class Installation:
     setups: Sequence[UserCommand] = _cluster(
         "--setup", (), "Run this command after the installation, without a shell, to migrate, seed or log in.",
         Kind.COMMAND, "COMMAND")
+    provided: Sequence[str] = _cluster(
+        "--provided", (), "A Secret, ConfigMap, PVC or ServiceAccount that the chart lacks and production provides, "
+        "such as secret/db. It gets a stand-in.", Kind.OBJECTS, "KIND/NAME", adds_to_file=True)
     is_kept: bool = _cluster("--keep", False, "Leave the temporary cluster running.", is_replayed=False)
     has_uplink: bool = _cluster(
         "--no-uplink", True, "Give the temporary cluster no outbound access, even for image pulls.")
@@ -118,9 +134,9 @@ class CheckOptions:
         "--step-until", "", "A step is over once this command succeeds. By default, that is when the pods settle.",
         Kind.COMMAND)
     trust_steps: bool = _scenario("--trust-steps", False, "Count a step as tested even if it changes no pod.")
-    singletons: Sequence[str] = _scenario(
+    singletons: Sequence[Singleton] = _scenario(
         "--singleton", (), "A workload with one pod, whose restart may interrupt requests but must end by itself.",
-        Kind.NAMES, "WORKLOAD", key="singletons")
+        Kind.SINGLETONS, "WORKLOAD", key="singletons", first_key="workload", followers=[MAX_DOWNTIME])
     only: Sequence[str] = _scenario(
         "--only", (), "Run only this scenario, such as rollout or dependency-hangs:db. The guide and any wrong name "
         "list them.", Kind.SCENARIOS, "KIND[:SUBJECT]")

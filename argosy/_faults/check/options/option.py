@@ -18,6 +18,8 @@ class Kind(Enum):
     TARGET = auto()
     NAMES = auto()
     """It may have several, with commas between them."""
+    SINGLETONS = auto()
+    OBJECTS = auto()
     SCENARIOS = auto()
     FINDINGS = auto()
     DURATION = auto()

@@ -8,7 +8,7 @@ from typing import Any
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.recording import secret_values
 from argosy._faults.check.judging.acceptance import Acceptance, Policy
-from argosy._faults.check.options import BY_FLAG, MAX_REQUESTS, CheckOptions, Installation, Source
+from argosy._faults.check.options import BY_FLAG, MAX_REQUESTS, CheckOptions, Installation, Singleton, Source
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, UsedFile, group, list_options
 from argosy._faults.check.options.replay import list_flags
 from argosy._faults.check.options.values import add_eventually, hide_value, parse_value
@@ -27,7 +27,8 @@ def read_flags(given: Sequence[Given], file: UsedFile | None = None) -> CheckOpt
     installation = Installation(**_read_fields(Installation, given))
     if not installation.sources and installation != Installation(has_uplink=installation.has_uplink):
         raise ValueError(
-            "--image, --patch, --setup, --keep and --allow-host are for a temporary cluster, so they need -f"
+            "--image, --patch, --setup, --provided, --keep and --allow-host are for a temporary cluster, "
+            "so they need -f"
         )
     if installation.allowed_hosts and not installation.has_uplink:
         raise ValueError("--allow-host cannot be used with --no-uplink, which lets nothing leave the cluster")
@@ -42,6 +43,9 @@ def _read_fields(record: type, given: Sequence[Given]) -> dict[str, Any]:
         for text, own in group(given, option):
             if option.kind is Kind.SOURCE:
                 values.append(Source(text, **_read_fields(Source, own)))
+            elif option.kind is Kind.SINGLETONS:
+                limit: Any = own[-1].value if own else None  # It is text until `normalize` has parsed it.
+                values.append(Singleton(text, limit))
             else:
                 values.append(add_eventually(text, [each.value or "" for each in own]))
         if switches := [
@@ -59,11 +63,18 @@ def _parse_fields[T: (CheckOptions, Installation, Source)](record: T) -> T:
         value = getattr(record, option.name)
         if option.kind is Kind.SOURCE:
             fields[option.name] = list(map(_parse_fields, value))
+        elif option.kind is Kind.SINGLETONS and isinstance(value, Mapping):
+            fields[option.name] = [one for each in value.items() for one in parse_value(option, Singleton(*each))]
         elif option.is_list:
             fields[option.name] = [one for each in _as_list(value) for one in parse_value(option, each)]
         elif value not in ("", None):
             (fields[option.name],) = parse_value(option, value)
     return replace(record, **fields)
+
+
+def parse_installation(installation: Installation) -> Installation:
+    """Return an installation with all values parsed. Raises FaultError or ValueError."""
+    return _parse_fields(installation)
 
 
 def _as_list(value: object) -> list[object]:
@@ -77,7 +88,7 @@ def normalize(options: CheckOptions) -> CheckOptions:
     options = _parse_fields(options)
     options = replace(
         options,
-        installation=options.installation and _parse_fields(options.installation),
+        installation=options.installation and parse_installation(options.installation),
         parsed_requests=parse_traffic(options),
         selection=list(map(parse_planned, options.only)),
         known=Learnt.parse(options.learnt),

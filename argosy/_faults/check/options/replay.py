@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from argosy._base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
 from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.check.options import BY_FLAG, CheckOptions, Installation, Source
+from argosy._faults.check.options import BY_FLAG, MAX_DOWNTIME, CheckOptions, Installation, Singleton, Source
 from argosy._faults.check.options.option import FILE_NAME, Given, list_options
 from argosy._faults.check.options.values import format_value, hide_value
 from argosy._faults.check.planning import Planned
@@ -25,6 +25,10 @@ def list_flags(record: CheckOptions | Installation | Source) -> list[Given]:
         for each in value if option.is_list else [value]:
             if isinstance(each, Source):
                 flags += [Given(option.flag, each.location), *list_flags(each)]
+            elif isinstance(each, Singleton):
+                flags.append(Given(option.flag, each.workload))
+                if each.max_downtime_s is not None:
+                    flags.append(Given(MAX_DOWNTIME.flag, format_value(MAX_DOWNTIME, each.max_downtime_s)))
             else:
                 flags.append(Given(option.flag, None if option.opposite else format_value(option, each)))
     return flags

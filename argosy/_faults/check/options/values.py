@@ -6,7 +6,9 @@ from typing import Any
 
 from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.check.judging.acceptance import parse_findings
+from argosy._faults.check.options import MAX_DOWNTIME, Singleton
 from argosy._faults.check.options.option import Kind, Option
+from argosy._faults.check.options.provided import parse_provided
 from argosy._faults.check.planning import parse_planned
 from argosy._faults.engine.changes.commands import format_step, parse_command, split_command
 from argosy._faults.engine.traffic import eventually
@@ -21,11 +23,15 @@ def parse_value(option: Option, value: Any) -> list[Any]:
         case Kind.COMMAND:
             return [value if callable(value) else parse_command(value, option.flag)]
         case Kind.NAMES | Kind.SCENARIOS:
-            names = [each.strip() for each in value.split(",") if each.strip()]
+            names = _split(value)
             if option.kind is Kind.SCENARIOS:
                 for each in names:
                     parse_planned(each)
             return names
+        case Kind.SINGLETONS:
+            return _parse_singletons(value)
+        case Kind.OBJECTS:
+            return [parse_provided(each, option.flag) for each in _split(value)]
         case Kind.FINDINGS:
             return list(parse_findings(value))
         case Kind.TARGET if value.startswith("-"):
@@ -35,6 +41,18 @@ def parse_value(option: Option, value: Any) -> list[Any]:
     if isinstance(option.default, bool) or not isinstance(option.default, int | float):
         return [os.fspath(value) if isinstance(value, os.PathLike) else value]
     return [_parse_number(option, value)]
+
+
+def _split(text: str) -> list[str]:
+    return [each.strip() for each in text.split(",") if each.strip()]
+
+
+def _parse_singletons(value: object) -> list[Singleton]:
+    given = Singleton(value) if isinstance(value, str) else value
+    if not isinstance(given, Singleton):
+        raise FaultError(f"singletons: expected names, or a mapping from names to seconds, but got {value!r}")
+    limit_s = None if given.max_downtime_s is None else _parse_number(MAX_DOWNTIME, given.max_downtime_s)
+    return [Singleton(each, limit_s) for each in _split(given.workload)]
 
 
 def _parse_number(option: Option, value: str | float) -> float:

@@ -7,7 +7,8 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Mapping, Sequence
+import tarfile
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -23,6 +24,8 @@ from argosy._sdk.manifests.reading import Manifest
 
 HOOK_ANNOTATION: Final = "helm.sh/hook"
 _READS_CLUSTER: Final = re.compile(rb"lookup|\.Capabilities")
+_ASKS_CLUSTER: Final = re.compile(rb"\blookup\s|\.APIVersions\b")
+_KIND: Final = re.compile(rb"(?<!\w)kind\"?: *[\"']?(\w+)")
 _PLUGIN: Final = "argosy"
 
 
@@ -38,6 +41,23 @@ class Chart:
         """Return whether it could render otherwise with a cluster. Archives are taken to."""
         files = [each for each in (Path(self.path), *Path(self.path).rglob("*")) if each.is_file()]
         return any(each.suffix == ".tgz" or _READS_CLUSTER.search(each.read_bytes()) for each in files)
+
+    def may_render_with_cluster(self, kinds: Collection[str]) -> bool:
+        """Return whether a template that asks the cluster something has an object of one of these kinds."""
+        asking = filter(_ASKS_CLUSTER.search, self._read_templates())
+        return any(kind.decode() in kinds for text in asking for kind in _KIND.findall(text))
+
+    def _read_templates(self) -> Iterator[bytes]:
+        for path in filter(Path.is_file, (Path(self.path), *Path(self.path).rglob("*"))):
+            if path.suffix != ".tgz":
+                if "templates" in path.parts:
+                    yield path.read_bytes()
+                continue
+            # Helm has read the archives that it uses, so one that is damaged is not among them.
+            with contextlib.suppress(tarfile.TarError, EOFError), tarfile.open(path) as archive:
+                for member in archive:
+                    if member.isfile() and "/templates/" in member.name and (file := archive.extractfile(member)):
+                        yield file.read()
 
     def list_arguments(self, namespace: str) -> list[str]:
         """Return what `helm template`, `install` and `upgrade` have in common."""

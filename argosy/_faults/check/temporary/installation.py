@@ -21,6 +21,8 @@ from argosy._faults.check.temporary.installer import Installer, WrongShape
 from argosy._faults.check.temporary.outbound import OutboundAccess
 from argosy._faults.check.temporary.sources import Sources
 from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, group_of, name_object
+from argosy._faults.check.temporary.vetting import NoPods as NoPods
+from argosy._faults.check.temporary.vetting import Vetting
 from argosy._faults.engine import machine
 from argosy._faults.engine.interrupt import Interrupt
 from argosy._faults.report.progress import Progress
@@ -47,10 +49,6 @@ class Order:
     has_steps: bool
     recovery_timeout_s: float
     policy: Policy = field(default_factory=Policy)
-
-
-class NoPods(Exception):
-    """The application has no pods, because the operators that would create them are missing."""
 
 
 class Installed:
@@ -90,6 +88,8 @@ class Installed:
         sources = await asyncio.to_thread(Sources, copied, self.namespace, cluster.directory)
         known_secrets.learn_objects(sources.objects)
         self._reject_early(sources)
+        vetting = Vetting(sources, installation, self._order.policy, self._logbook)
+        await asyncio.to_thread(vetting.vet, sources.parts)
         given = await asyncio.to_thread(images.GivenImages, copied.images, mounted)
         if sources.is_complete:
             for text in given.check_uses(sources.objects, has_steps=self._order.has_steps):
@@ -99,7 +99,7 @@ class Installed:
         mounts = [*given.prepare_mounts(), *([access.prepare_mount(mounted)] if access else [])]
         for number in itertools.count(1):
             await cluster.start(shape := Shape.choose(sources.inventory), installation, mounts)
-            installer = await self._connect(sources, access, given)
+            installer = await self._connect(sources, vetting, access, given)
             cluster.progress.say(f"Installing {', '.join(installation.locations)}")
             try:
                 await installer.install(shape, may_restart=number < MAX_STARTS)
@@ -114,9 +114,20 @@ class Installed:
         given.delete_archives()
         self._running.callback(lambda: self._logbook.doubts.extend(given.list_doubts()))
         self._take_stock(sources, installer)
-        if installation.setups:
+        await self._set_up(installer, vetting)
+
+    async def _set_up(self, installer: Installer, vetting: Vetting) -> None:
+        """Run the commands of `--setup`, and make sure that nothing is lacking then. Raises UserError or NoPods."""
+        setups = self._installation.setups
+        if setups or await installer.list_absent():
             await installer.settling.await_pods()
-            self.values = await setup.run_setups(self._running, cluster, self.namespace, installation.setups)
+        if setups:
+            try:
+                self.values = await setup.run_setups(self._running, self._cluster, self.namespace, setups)
+            except UserError as error:
+                vetting.reject(await installer.list_absent(), str(error))
+                raise
+        vetting.reject(await installer.list_absent())
 
     def _reject_early(self, sources: Sources) -> None:
         """Raise UserError for what can be known to fail without a cluster."""
@@ -130,7 +141,9 @@ class Installed:
     def _describe_emptiness(self) -> str:
         return f"{self._installation.locations[0]} has no Deployment, StatefulSet or DaemonSet; name the target too"
 
-    async def _connect(self, sources: Sources, access: OutboundAccess | None, given: images.GivenImages) -> Installer:
+    async def _connect(
+        self, sources: Sources, vetting: Vetting, access: OutboundAccess | None, given: images.GivenImages
+    ) -> Installer:
         """Prepare a cluster that has just started, and return what installs on it."""
         cluster, stack = self._cluster, self._running
         self._client = client = await stack.enter_async_context(FaultObjects.of_cluster(cluster.name).connect())
@@ -147,7 +160,7 @@ class Installed:
                 raise machine.blame_machine(str(error)) if machine.is_overloaded() else error from None
             await stack.enter_async_context(given.watch(client))
         shared = Path(Layout(cluster.name).shared_volumes_dir)
-        self._installer = Installer(cluster, client, sources, shared, self._order.recovery_timeout_s)
+        self._installer = Installer(cluster, client, sources, vetting, shared, self._order.recovery_timeout_s)
         return self._installer
 
     def _take_stock(self, sources: Sources, installer: Installer) -> None:

@@ -15,6 +15,8 @@ from argosy._faults.check.temporary.providing import Provider
 from argosy._faults.check.temporary.settling import Settling
 from argosy._faults.check.temporary.sources import Part, Sources
 from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, Inventory, group_of
+from argosy._faults.check.temporary.stand_ins.lacks import Lack
+from argosy._faults.check.temporary.vetting import Vetting
 from argosy._kube.objects.errors import ApiError
 from argosy._sdk.client import Client
 from argosy._sdk.manifests.applying import Applier
@@ -28,12 +30,19 @@ class WrongShape(Exception):
 
 
 class Installer:
-    """Installs on one cluster. Its methods raise UserError, ApiError or Interrupted."""
+    """Installs on one cluster. Its methods raise UserError, ApiError, NoPods or Interrupted."""
 
     def __init__(
-        self, cluster: TemporaryCluster, client: Client, sources: Sources, shared: Path, patience_s: float
+        self,
+        cluster: TemporaryCluster,
+        client: Client,
+        sources: Sources,
+        vetting: Vetting,
+        shared: Path,
+        patience_s: float,
     ) -> None:
         self._cluster, self._client, self._sources = cluster, client, sources
+        self._vetting = vetting
         self.provider = Provider(client, shared)
         self.settling = Settling(cluster, client, self.provider, patience_s)
         self.has_begun = False
@@ -48,16 +57,26 @@ class Installer:
             if index and _needs_pods(part, sources.parts[:index]):
                 await self.settling.await_pods()
             await self._prepare(part, shape if may_restart else None)
+            self._vetting.vet(sources.parts[index + 1 :])
             self.has_begun = True
             installing = asyncio.ensure_future(self._install_part(part))
             try:
                 await self.settling.accompany(installing)
+            except UserError as error:
+                # What only other pods need may be missing because a hook has failed, and then that is the news.
+                absent = await self.list_absent()
+                self._vetting.reject([each for each in absent if any(map(list_hook_events, each.users))], str(error))
+                raise
             finally:
                 await background.cancel_and_wait(installing)
         if additions := sources.list_additions():
             self._client.namespace = sources.choose_namespace()
             await self._apply(additions)
         await self.settling.finish()
+
+    async def list_absent(self) -> list[Lack]:
+        """Return the objects that the chart lacks and that nothing has created."""
+        return [each for each in self._vetting.list_lacks() if not await self.provider.has(each.reference)]
 
     async def _prepare(self, part: Part, shape: Shape | None) -> None:
         """Render a part against the cluster, and provide its stand-ins. Raises WrongShape unless it suits `shape`."""
@@ -77,6 +96,7 @@ class Installer:
                 raise WrongShape
             if sources.is_complete:
                 sources.list_additions()  # A patch without effect should fail before anything takes time.
+            self.provider.withheld = {each.reference for each in self._vetting.list_lacks()}
             await self.provider.provide(part, Inventory(part.objects, sources.namespace, others))
 
     async def _install_part(self, part: Part) -> None:

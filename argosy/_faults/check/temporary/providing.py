@@ -37,6 +37,8 @@ class Provider:
         self.provided: list[StandIn] = []
         self.deferred: dict[Reference, StandIn] = {}
         """Those that one of the application's programs may yet make unnecessary."""
+        self.withheld: Collection[Reference] = ()
+        """The objects that get no stand-in, because nothing says that production has them."""
 
     async def grant(self, nodes: Nodes) -> None:
         """Let the nodes offer the extended resources that pods request, such as GPUs."""
@@ -54,7 +56,7 @@ class Provider:
         """Create what a part needs before it is installed."""
         served = {(each.group, each.kind) for each in (await discovery.discover(self._client)).resources}
         runtime = await asyncio.to_thread(default_oci_runtime)
-        wanted = list_stand_ins(inventory, served, real_host(), runtime)
+        wanted = list_stand_ins(inventory, served, real_host(), runtime, self.withheld)
         await self._prepare_namespaces(part, inventory, {each.reference.namespace for each in wanted})
         for obj in inventory.objects:
             if inventory.identify(obj) in _OWN_CLASSES and (resource := await self._find(obj)):
@@ -75,6 +77,10 @@ class Provider:
         for reference, each in list(self.deferred.items()):
             if await self._find(each.obj):
                 del self.deferred[reference]
+
+    async def has(self, reference: Reference) -> bool:
+        """Return whether the cluster has an object of the core group."""
+        return await self._find(StandIn.build("v1", reference, "").obj) is not None
 
     async def _prepare_namespaces(self, part: Part, inventory: Inventory, needed: Collection[str]) -> None:
         """Create the namespaces that must be there before the part, although it may bring them itself."""
@@ -103,7 +109,7 @@ class Provider:
         return resource
 
     async def _create(self, stand_in: StandIn) -> None:
-        if await self._find(stand_in.obj):
+        if stand_in.reference in self.withheld or await self._find(stand_in.obj):
             return
         if stand_in.reference.kind == "PersistentVolume":
             (directory := self._shared / stand_in.reference.name).mkdir(exist_ok=True)

@@ -16,9 +16,10 @@ from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.check.judging.acceptance import FIRST_REASON, parse_findings
 from argosy._faults.check.options import FILE_OPTIONS, Installation, Source, schema
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, group
-from argosy._faults.check.options.parsing import read_flags
+from argosy._faults.check.options.parsing import parse_installation, read_flags
 from argosy._faults.check.options.values import hide_value
 from argosy._faults.check.temporary.sources import Sources
+from argosy._faults.check.temporary.vetting import list_certain_lacks
 from argosy._faults.errors import SetupError
 from argosy._faults.report.console import Console
 from argosy.cli.faults.check_init.suggestions import find_source, list_values_files, suggest
@@ -38,13 +39,25 @@ _EXAMPLES: Final[dict[str, Any]] = {
     "traffic": ["k6 run smoke.js"],
     "headers": {"Authorization": "Bearer ${API_TOKEN}"},
     "images": ["image.tar"],
+    "provided": ["secret/NAME"],
     "setup": ["./seed.sh"],
     "allowHosts": ["db.staging.example.com:5432"],
     "steps": ["helm upgrade RELEASE ./chart"],
     "only": ["rollout"],
     "accepted": [{"finding": "risk no-pdb deployment/NAME", "reason": "WHY", "expires": "2030-12-31"}],
 }
-_FIRST_KEYS: Final = ("install", "targets", "requests", "optional", "singletons", "images", "setup", "accepted")
+_FIRST_KEYS: Final = (
+    "install",
+    "provided",
+    "targets",
+    "requests",
+    "traffic",
+    "optional",
+    "singletons",
+    "images",
+    "setup",
+    "accepted",
+)
 
 
 @dataclass
@@ -72,7 +85,7 @@ def write_starter(given: Sequence[Given]) -> None:
     options, draft = read_flags(given), _Draft()
     draft.values = _list_values(draft, FILE_OPTIONS, given)
     if options.installation:
-        _inspect(draft, options.installation, options.namespace)
+        _inspect(draft, parse_installation(options.installation), options.namespace)
     blocks = _list_blocks(draft, options.installation.sources if options.installation else ())
     with open(FILE_NAME, "x", encoding="utf-8") as file:
         file.write("\n\n".join([_HEADER, *blocks]) + "\n")
@@ -141,6 +154,7 @@ def _inspect(draft: _Draft, installation: Installation, namespace: str) -> None:
     try:
         with tempfile.TemporaryDirectory() as directory:
             sources = Sources(installation, namespace, Path(directory))
+            lacks = list_certain_lacks(sources, installation, sources.parts)
     except SetupError as error:
         # A chart that lacks a required value is the usual first problem, and the file is the place for that value.
         draft.found = [f"Solve this before the check can run: {redact_output(describe_error(error))}"]
@@ -148,6 +162,13 @@ def _inspect(draft: _Draft, installation: Installation, namespace: str) -> None:
     if sources.is_complete and not sources.list_workloads():
         raise UserError(f"{', '.join(installation.locations)} has no Deployment, StatefulSet or DaemonSet to check")
     draft.found, draft.suggested = suggest(sources.objects)
+    draft.found += [f"Solve this before the check can run: {each}." for each in lacks if each.similar]
+    if names := list(dict.fromkeys(each.name for each in lacks if not each.similar)):
+        draft.values.setdefault("provided", []).extend(names)
+        draft.found.append(
+            f"The chart lacks {', '.join(names)}. The key `provided` says that production has "
+            f"{'them' if names[1:] else 'it'}, so make sure that it does."
+        )
     for problem in (each.problem for each in sources.parts if each.problem):
         draft.found.append(f"Without a cluster, Helm has this problem: {redact_output(describe_error(problem))}")
 

@@ -12,13 +12,22 @@ from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta
 
 
-def list_stand_ins(inventory: Inventory, served: Collection[GroupKind], host: Host, runtime: str) -> list[StandIn]:
-    """Return what the objects refer to and do not have. `runtime` is the nodes' usual handler."""
+def list_stand_ins(
+    inventory: Inventory,
+    served: Collection[GroupKind],
+    host: Host,
+    runtime: str,
+    withheld: Collection[Reference] = (),
+) -> list[StandIn]:
+    """Return what the objects refer to and do not have. `runtime` is the nodes' usual handler.
+
+    The `withheld` PVCs are left out here, so that they get no volume either.
+    """
     found = [
         *define_kinds(inventory, served),
         *_provide_for_pods(inventory, runtime),
         *provide_routes(inventory),
-        *provide_volumes(inventory),
+        *provide_volumes(inventory, withheld),
         *provide_contents(inventory, host),
     ]
     names = [meta.namespace(each) for each in (*inventory.objects, *(each.obj for each in found))]

@@ -2,12 +2,13 @@
 
 import base64
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy._base.host import Host
-from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, group_of
+from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn
+from argosy._faults.check.temporary.stand_ins.promises import list_certificate_uses, list_promises
 from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
@@ -15,7 +16,8 @@ from argosy._wire import pki
 
 _TLS_KEYS: Final = frozenset(("tls.crt", "tls.key", "ca.crt"))
 _SOUNDS_LIKE_TLS: Final = re.compile(r"\b(tls|ssl|certs?|certificates?)\b")
-_PUBLISHED: Final = "kube-root-ca.crt"
+PUBLISHED: Final = "kube-root-ca.crt"
+_WRITING_ROLES: Final = ("cluster-admin", "admin", "edit")
 
 
 @dataclass
@@ -36,19 +38,27 @@ def provide_contents(inventory: Inventory, host: Host) -> Iterator[StandIn]:
             need = needs.setdefault(reference, _Need())
             need.keys.update(filter(None, keys))
             need.is_for_pods = True
-    for reference, hosts in _list_certificates(inventory):
-        need = needs.setdefault(reference, _Need())
-        need.is_tls = True
-        need.hosts.update(each for each in hosts if isinstance(each, str) and each.isascii())
-    for reference, promised in _list_promised_keys(inventory):
-        needs.get(reference, _Need()).keys.update(filter(None, promised))
+    for obj in inventory.objects:
+        for name, namespace, hosts in list_certificate_uses(obj):
+            need = needs.setdefault(Reference("Secret", name, namespace or inventory.locate(obj)), _Need())
+            need.is_tls = True
+            need.hosts.update(each for each in hosts if isinstance(each, str) and each.isascii())
+    promises = list_promises(inventory)
     for reference, need in needs.items():
-        if inventory.lacks(reference) and reference.name != _PUBLISHED:
-            found = _build(inventory, reference, need, host)
-            yield replace(found, may_appear=need.is_for_pods and _may_create(inventory, reference.kind))
+        if inventory.lacks(reference) and reference.name != PUBLISHED:
+            # `envFrom` and volumes do not name the keys that a controller would have written.
+            own = [each for each in promises if each.covers(reference)]
+            need.keys.update(key for each in own for key in each.keys)
+            yield replace(
+                _build(inventory, reference, need, host),
+                may_appear=need.is_for_pods and may_write(inventory, reference.kind, "create"),
+                maker=own[0].maker if own else "",
+            )
 
 
-def list_contents(spec: JsonObject, namespace: str) -> Iterator[tuple[Reference, list[str]]]:
+def list_contents(
+    spec: JsonObject, namespace: str, *, with_sub_paths: bool = True
+) -> Iterator[tuple[Reference, list[str]]]:
     """Yield each Secret and ConfigMap without which a pod cannot start, with the keys that it must have."""
     containers = [*dig(spec, "initContainers", default=[]), *dig(spec, "containers", default=[])]
     uses: list[tuple[str, JsonObject, list[str]]] = []
@@ -61,7 +71,9 @@ def list_contents(spec: JsonObject, namespace: str) -> Iterator[tuple[Reference,
         for volume in dig(spec, "volumes", default=[]):
             mounts = (each for container in containers for each in dig(container, "volumeMounts", default=[]))
             files = [dig(each, "subPath", default="") for each in mounts if dig(each, "name") == dig(volume, "name")]
-            uses.append((kind, source := dig(volume, prefix), _list_items(source) or files))
+            uses.append(
+                (kind, source := dig(volume, prefix), _list_items(source) or (files if with_sub_paths else []))
+            )
             projected = (dig(each, prefix) for each in dig(volume, "projected", "sources", default=[]))
             uses += [(kind, each, _list_items(each)) for each in projected]
     for kind, source, keys in uses:
@@ -74,40 +86,13 @@ def _list_items(source: JsonObject) -> list[str]:
     return [dig(each, "key", default="") for each in dig(source, "items", default=[])]
 
 
-def _list_certificates(inventory: Inventory) -> Iterator[tuple[Reference, list[str]]]:
-    """Yield each Secret that must hold a certificate, with its host names."""
-    for each in inventory.objects:
-        found: list[tuple[JsonObject, list[str]]] = []
-        if each["kind"] == "Ingress":
-            found = [(tls, dig(tls, "hosts", default=[])) for tls in dig(each, "spec", "tls", default=[])]
-        elif (group_of(each), each["kind"]) == ("cert-manager.io", "Certificate"):
-            found = [(dig(each, "spec"), dig(each, "spec", "dnsNames", default=[]))]
-        elif each["kind"] == "Gateway":
-            for listener in dig(each, "spec", "listeners", default=[]):
-                sources = dig(listener, "tls", "certificateRefs", default=[])
-                found += [(source, [dig(listener, "hostname")]) for source in sources]
-        for source, hosts in found:
-            name = dig(source, "secretName", default="") or dig(source, "name", default="")
-            yield Reference("Secret", name, dig(source, "namespace", default="") or inventory.locate(each)), hosts
-
-
-def _list_promised_keys(inventory: Inventory) -> Iterator[tuple[Reference, Iterable[str]]]:
-    """Yield the keys that an operator would have written, because `envFrom` and volumes do not name them."""
-    for each in inventory.select("ExternalSecret"):
-        name = dig(each, "spec", "target", "name", default="") or meta.name(each)
-        keys = [dig(item, "secretKey", default="") for item in dig(each, "spec", "data", default=[])]
-        templated = dig(each, "spec", "target", "template", "data", default={})
-        yield Reference("Secret", name, inventory.locate(each)), templated or keys
-    for each in inventory.select("SealedSecret"):
-        keys = dig(each, "spec", "encryptedData", default={})
-        yield Reference("Secret", meta.name(each), inventory.locate(each)), keys
-
-
-def _may_create(inventory: Inventory, kind: str) -> bool:
+def may_write(inventory: Inventory, kind: str, *verbs: str) -> bool:
+    """Return whether a role lets one of the application's programs, such as a hook, do one of these to a kind."""
     roles = (each for each in inventory.everything if each["kind"] in ("Role", "ClusterRole"))
-    return any(
+    bindings = (each for each in inventory.everything if each["kind"] in ("RoleBinding", "ClusterRoleBinding"))
+    return any(dig(each, "roleRef", "name") in _WRITING_ROLES for each in bindings) or any(
         {"*", f"{kind.lower()}s"} & set(map(str, dig(rule, "resources", default=[])))
-        and {"*", "create"} & set(map(str, dig(rule, "verbs", default=[])))
+        and {"*", *verbs} & set(map(str, dig(rule, "verbs", default=[])))
         for role in roles
         for rule in dig(role, "rules", default=[])
     )

@@ -37,6 +37,8 @@ class StandIn:
     """What it is, after its kind and name."""
     may_appear: bool = False
     """Whether one of the application's programs could create the real one, so that it must be given the time."""
+    maker: str = ""
+    """The rendered object for which a controller would create the real one."""
 
     @classmethod
     def build(cls, api_version: str, reference: Reference, text: str, **fields: object) -> StandIn:
@@ -52,7 +54,8 @@ class StandIn:
         return Reference(self.obj["kind"], meta.name(self.obj), meta.namespace(self.obj))
 
     def __str__(self) -> str:
-        return f"{self.reference}, {self.text}"
+        but = f" and only {self.maker} would create it" if self.maker else ""
+        return f"{self.reference}, {self.text}, because the chart lacks it{but}"
 
 
 class Inventory:

@@ -1,6 +1,6 @@
 """Provides the storage classes and claims that the objects name, and volumes that several nodes can mount."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Final
 
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, count_replicas
@@ -14,26 +14,16 @@ _PVC: Final = "PersistentVolumeClaim"
 _SHARED_MODES: Final = ("ReadWriteMany", "ReadOnlyMany")
 
 
-def provide_volumes(inventory: Inventory) -> Iterator[StandIn]:
+def provide_volumes(inventory: Inventory, withheld: Collection[Reference]) -> Iterator[StandIn]:
     """Yield the missing StorageClasses and PVCs, and a PV for each claim that the local provisioner would refuse."""
-    claims = dict(_list_claims(inventory))
-    for workload, spec in inventory.list_pod_specs():
-        templates = {
-            dig(each, "metadata", "name", default="")
-            for each in dig(workload, "spec", "volumeClaimTemplates", default=[])
-        }
+    claims = dict(list_claims(inventory))
+    for reference, _ in list_claim_uses(inventory):
+        if inventory.lacks(reference) and reference not in claims and reference not in withheld:
+            # Nothing says that production's is tied to one node, so neither is this one.
+            claims[reference] = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}
+            yield StandIn.build("v1", reference, "which is empty", spec=claims[reference])
+    for _, spec in inventory.list_pod_specs():
         for volume in dig(spec, "volumes", default=[]):
-            name = dig(volume, "persistentVolumeClaim", "claimName", default="")
-            reference = Reference(_PVC, name, inventory.locate(workload))
-            if (
-                inventory.lacks(reference)
-                and reference not in claims
-                and dig(volume, "name", default="") not in templates
-            ):
-                # Nothing says that production's is tied to one node, so neither is this one.
-                modes = ["ReadWriteMany"]
-                claims[reference] = {"accessModes": modes, "resources": {"requests": {"storage": "1Gi"}}}
-                yield StandIn.build("v1", reference, "which is empty", spec=claims[reference])
             yield from _provide_class(inventory, dig(volume, "ephemeral", "volumeClaimTemplate", "spec"))
     for reference, spec in claims.items():
         yield from _provide_class(inventory, spec)
@@ -43,7 +33,21 @@ def provide_volumes(inventory: Inventory) -> Iterator[StandIn]:
             yield from _provide_shared(inventory, reference, spec, volume)
 
 
-def _list_claims(inventory: Inventory) -> Iterator[tuple[Reference, JsonObject]]:
+def list_claim_uses(inventory: Inventory) -> Iterator[tuple[Reference, JsonObject]]:
+    """Yield each PVC that a pod names, with its workload. A StatefulSet's template replaces a volume of its name."""
+    for workload, spec in inventory.list_pod_specs():
+        templates = {
+            dig(each, "metadata", "name", default="")
+            for each in dig(workload, "spec", "volumeClaimTemplates", default=[])
+        }
+        for volume in dig(spec, "volumes", default=[]):
+            name = dig(volume, "persistentVolumeClaim", "claimName", default="")
+            if name and dig(volume, "name", default="") not in templates:
+                yield Reference(_PVC, name, inventory.locate(workload)), workload
+
+
+def list_claims(inventory: Inventory) -> Iterator[tuple[Reference, JsonObject]]:
+    """Yield each PVC that is rendered or that a StatefulSet gets, with its spec."""
     for each in inventory.select(_PVC):
         yield inventory.identify(each), dig(each, "spec", default={})
     for each in inventory.select("StatefulSet", group="apps"):

@@ -7,11 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from argosy._base import yaml_io
 from argosy._diagnosis.recording import secret_values
-from argosy._faults.check.options import Source, build_replay_command
+from argosy._faults.check.options import CheckOptions, Singleton, Source, build_replay_command
 from argosy._faults.check.planning import parse_planned
 from argosy._faults.engine.learnt import Learnt
 from argosy.cli.faults import check
+from argosy.cli.faults.check_init.suggestions import suggest
 from tests.unit.argosy.cli.faults.check_command import Command
 
 FILE = Path("argosy-check.yaml")
@@ -57,7 +59,10 @@ def test_the_file_means_what_its_flags_mean(command: Command) -> None:
         Source("./chart", ["ci.yaml"], settings, "shop"),
     ]
     assert options.requests[1].endswith("""'{"id":"{key}"}' --eventually 'GET service/api/orders/{key}'""")
-    assert (options.headers, options.singletons) == (["Content-Type: application/json"], ["deployment/worker"])
+    assert (options.headers, options.singletons) == (
+        ["Content-Type: application/json"],
+        [Singleton("deployment/worker")],
+    )
     assert (options.rate, options.timeout_s, options.strict) == (20, 5, True)
     assert [each.finding for each in options.policy.accepted if not each.is_expired] == [
         "risk no-pdb deployment/api",
@@ -194,7 +199,7 @@ def test_init_writes_what_it_found_and_never_overwrites(command: Command) -> Non
     assert "does not overwrite" in command.run("--init --strict") and FILE.read_text() == written
     FILE.write_text(re.sub(r"(?m)^#(?=requests|singletons|- GET|- deployment|rate)", "", written))
     options = command.parse()
-    assert (options.requests, options.singletons) == (["GET ingress/shop/products"], ["deployment/api"])
+    assert (options.requests, options.singletons) == (["GET ingress/shop/products"], [Singleton("deployment/api")])
 
 
 def test_init_turns_flags_into_keys_and_secrets_into_variables(command: Command) -> None:
@@ -234,3 +239,52 @@ def test_init_does_not_guess_between_charts(command: Command) -> None:
         Path(name).mkdir(parents=True)
         Path(name, "Chart.yaml").touch()
     assert "could be ./a, ./b; choose" in command.run("--init")
+
+
+def test_a_singleton_may_have_a_limit_in_the_file_in_flags_and_in_python(command: Command) -> None:
+    expected = [Singleton("a"), Singleton("deployment/b", 90)]
+    assert (
+        command.parse("helm/shop --singleton a --singleton deployment/b --max-downtime 1m30s").singletons == expected
+    )
+    assert CheckOptions(["helm/shop"], singletons={"a": None, "deployment/b": 90}).normalize().singletons == expected
+    assert "needs a --singleton" in command.run("helm/shop --max-downtime 5s")
+    assert "--max-downtime 0s: expected" in command.run("helm/shop --singleton a --max-downtime 0s")
+    command.run("--init helm/shop --singleton a --singleton deployment/b --max-downtime 1m30s")
+    assert "maxDowntime: 1m30s" in FILE.read_text() and command.parse().singletons == expected
+    FILE.write_text("targets: helm/shop\nsingletons: {workload: a, maxDowntime: soon}")
+    assert "line 2" in command.run()
+
+
+def test_provided_objects_have_one_spelling_and_flags_add_to_them(command: Command) -> None:
+    FILE.write_text("install: db.yaml\nprovided: [Secret/DB, PersistentVolumeClaim/data]")
+    provided = command.parse("--provided 'cm/a, sa/b,'").installation.provided
+    assert provided == ["secret/db", "pvc/data", "configmap/a", "serviceaccount/b"]
+    for wrong in ("db", "service/db", "secret/", "shop/secret/db"):
+        assert "expected secret/NAME" in command.run(f"--provided {wrong}")
+
+
+def test_init_declares_what_is_lacking_unless_it_looks_misspelled(command: Command) -> None:
+    uses = "envFrom: [{secretRef: {name: stripe}}, {secretRef: {name: api-kyes}}], image:"
+    own = "---\n{apiVersion: v1, kind: Secret, metadata: {name: api-keys}}"
+    Path("db.yaml").write_text(MANIFESTS.replace("image:", uses) + own)
+    assert "it has the Secret api-keys" in command.run("--init -f db.yaml --provided pvc/data")
+    assert command.parse().installation.provided == ["pvc/data", "secret/stripe"]
+
+
+@pytest.mark.parametrize(
+    ("ports", "requests"),
+    [
+        ("{name: tcp-postgresql, port: 5432}, {name: http-metrics, port: 9187}", []),
+        ("{name: nats, port: 4222}, {name: monitor, port: 8222}", []),
+        ("{port: 6379}, {name: http, port: 4200}", ["GET service/api:4200/"]),
+        ("{port: 81, targetPort: main}", ["GET service/api/"]),
+    ],
+)
+def test_init_suggests_requests_only_for_what_looks_like_http(ports: str, requests: list[str]) -> None:
+    container = "{ports: [{name: main, containerPort: 8222}], readinessProbe: {httpGet: {port: 8222}}}"
+    template = f"{{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{container}]}}}}"
+    specs = {"Deployment": f"template: {template}", "Service": f"selector: {{a: b}}, ports: [{ports}]"}
+    found, suggested = suggest(
+        [yaml_io.load(f"{{kind: {kind}, metadata: {{name: api}}, spec: {{{spec}}}}}") for kind, spec in specs.items()]
+    )
+    assert suggested["requests"] == requests and ("--traffic" in found[-1]) == (not requests)

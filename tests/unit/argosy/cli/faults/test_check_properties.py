@@ -34,6 +34,8 @@ HARMLESS = {
     "--step": [f'echo "{ODD_FILE}"', "echo a\\ b ''"],
     "--step-until": ["test -e db.yaml"],
     "--singleton": ["deployment/worker"],
+    "--max-downtime": ["30s", "1m0.5s"],
+    "--provided": ["secret/db", "PVC/a, sa/b"],
     "--only": ["rollout", "dependency-hangs:db,drain"],
     "--learnt": ["a=unused"],
     "--outage": ["1m30s", "10us"],
@@ -95,6 +97,7 @@ def draw_flags(rng: random.Random) -> list[str]:
         is_needed = flag == ("--filename" if has_sources else "targets")
         is_contradiction = flag == "--allow-host" and "--no-uplink" in words
         is_alone = flag == "--eventually" and not (words and "{key}" in words[-1])
+        is_alone = is_alone or (flag == "--max-downtime" and "--singleton" not in words)
         if not option.is_replayed or (is_for_sources and not has_sources) or is_contradiction or is_alone:
             continue
         for _ in range(rng.randint(is_needed, 2 if option.is_list else 1)):

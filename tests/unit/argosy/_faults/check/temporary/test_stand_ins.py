@@ -14,7 +14,9 @@ from argosy._faults.check.temporary.cluster import Shape
 from argosy._faults.check.temporary.diagnosis import list_used
 from argosy._faults.check.temporary.stand_ins.catalog import list_stand_ins
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, StandIn
+from argosy._faults.check.temporary.stand_ins.lacks import find_lacks, list_missing_keys
 from argosy._faults.check.temporary.stand_ins.nodes import choose_nodes
+from argosy._faults.check.temporary.stand_ins.oversized import find_oversized
 from argosy._kube.kinds.networking.ingress_ownership import should_serve_ingress
 from argosy._kube.scheduling.node_affinity import REQUIRED_FIELD, node_matches_pod
 
@@ -97,6 +99,7 @@ def test_missing_secrets_get_the_keys_that_pods_require_and_the_users_own_stay_a
         "Secret vault": ["TOKEN"],
         "ConfigMap settings": ["app.ini"],
     }
+    assert str(found["Secret vault"]).endswith("the chart lacks it and only externalsecret/vault would create it")
     assert not any(each.may_appear for each in found.values())
     pod = {"metadata": {"namespace": "shop"}, "spec": {"containers": [{"envFrom": [{"secretRef": {"name": "db"}}]}]}}
     assert list_used([pod], list(found.values())) == [found["Secret db"]]
@@ -228,4 +231,7 @@ def test_a_wrong_type_anywhere_is_left_to_the_api_server() -> None:
         damaged = [each | {"spec": damage(each["spec"], rng)} for each in objects]
         inventory, provided = Inventory(damaged, "shop"), provide(*damaged)
         assert len(Shape.choose(inventory).nodes.labels) >= 4
+        assert all(
+            map(str, [*find_lacks(inventory, ()), *list_missing_keys(inventory, ()), *find_oversized(inventory)])
+        )
         assert any("mail/web" in each for each in providing.list_gaps(inventory, list(provided.values())))
