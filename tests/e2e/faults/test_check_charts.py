@@ -55,7 +55,7 @@ def test_a_hook_that_the_pods_wait_for_runs_and_a_failure_keeps_its_evidence(tmp
 
 @pytest.mark.timeout(900)
 def test_an_object_that_may_appear_gets_no_stand_in_and_must_exist_after_the_setup(tmp_path: Path) -> None:
-    """A role could create the Secret, but nothing does. The set-up can create the ConfigMap, so that had no stand-in."""
+    """A role could create the Secret, but nothing does. The set-up would fail beside a stand-in."""
     setup = "--setup=kubectl create configmap seeded"
     done = check(tmp_path, "-f", "awaiting.yaml", setup, "--timeout=1s", "--recovery-timeout=2s")
     assert done.returncode == 3, done.stderr + done.stdout
