@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
+from typing import Final
 
 from argosy._diagnosis.traffic import patches, placement
 from argosy._diagnosis.traffic.findings import Cause, Edit, Fix
@@ -12,6 +13,9 @@ from argosy._diagnosis.traffic.scene import PROXY_LAG_S, SLACK_S, Explained, Sce
 from argosy._diagnosis.traffic.timelines import PodTimeline
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.intstr import resolve_int_or_percent
+
+HELM_HOOK: Final = "helm.sh/hook"
+_UPGRADE_HOOKS: Final = frozenset({"pre-upgrade", "post-upgrade", "pre-rollback", "post-rollback"})
 
 
 @dataclass(frozen=True)
@@ -72,6 +76,8 @@ def describe_gap(scene: Scene, gap: Gap) -> Cause | None:
     is_evicted = (conditions.get(pod.pod, "DisruptionTarget") or {}).get("reason") == "EvictionByEvictionAPI"
     if not is_evicted and _was_replaced(scene, pod) and (cause := _describe_strategy(scene, gap)):
         return cause
+    if not is_evicted and (cause := _describe_hook(scene, gap)):
+        return cause
     if replicas == 1:
         return placement.describe_one_replica(
             scene, pod, f"when it was {'evicted' if is_evicted else 'deleted'}, {gap}"
@@ -84,6 +90,26 @@ def describe_gap(scene: Scene, gap: Gap) -> Cause | None:
     text = f"every pod of {name} was evicted from {pod.node} before another was ready, because {why}, and {gap}"
     fix = Fix(f"{'add' if edit.is_new else 'correct'} {edit.target}, with maxUnavailable: 1", (edit,))
     return Cause("all-pods-evicted", gap.workload, text, fix=fix if gap.workload in scene.workloads else None)
+
+
+def _describe_hook(scene: Scene, gap: Gap) -> Cause | None:
+    """Explain a gap by Helm, which deletes a hook's object before it creates the next one."""
+    events = meta.annotations(scene.workloads.get(gap.workload, {})).get(HELM_HOOK, "")
+    if _UPGRADE_HOOKS.isdisjoint(each.strip().lower() for each in events.split(",")):
+        return None
+    owner = meta.controller_of(gap.last.pod)
+    later = (each for each in scene.pods_of(gap.workload) if (each.created_s or 0.0) >= gap.begun_s - SLACK_S)
+    if owner and any(meta.controller_of(each.pod) == owner for each in later):
+        return None  # Only its pods were deleted.
+    text = (
+        f"{gap.workload} is a Helm hook ({HELM_HOOK}: {events}), which Helm deletes and creates again instead of "
+        f"updating it: all its pods were deleted, and {gap}"
+    )
+    advice = (
+        f"Remove its {HELM_HOOK} annotations. The next upgrade must then adopt the existing object, for example with "
+        "`--take-ownership`. If it has to start after a Job, make only that Job a hook."
+    )
+    return Cause("workload-is-hook", gap.workload, text, advice)
 
 
 def _was_replaced(scene: Scene, pod: PodTimeline) -> bool:
@@ -101,8 +127,10 @@ def _describe_strategy(scene: Scene, gap: Gap) -> Cause | None:
     edit = Edit(workload, {"spec": {"strategy": rolling}})
     fix: Fix | None = Fix(f"give {workload} a rolling update with maxUnavailable: 0", (edit,))
     advice = ""
-    if placement.describe_data(scene, gap.last):
-        fix, advice = None, "Move its data out of its volume, so that old and new pods can run side by side."
+    if data := placement.describe_data(scene, gap.last):
+        fix, advice = None, f"Old and new pods can run side by side only if they need no such volume: {data}."
+        if replicas == 1:
+            advice = placement.advise_on_only_pod(scene, workload, data)
     stopped = f"the rollout stopped every pod of {shorten(workload)} before a new one was ready"
     if strategy.get("type") == "Recreate":
         return Cause(

@@ -104,8 +104,12 @@ def _describe_slow_start(pod: PodTimeline, ended: Exit, container: JsonObject) -
         "failureThreshold": seconds // STARTUP_PERIOD_S,
     }
     what = f"give {pod.workload} a startup probe that allows {seconds} s"
+    advice = "Add a startup probe."
+    if container.get("startupProbe"):
+        what = f"let the startup probe of {pod.workload} allow {seconds} s"
+        advice = "Let its startup probe wait until the program has started."
     fix = patches.fix_container(pod.workload, what, container, startupProbe=new)
-    return Cause("killed-while-starting", pod.workload, text, "" if fix else "Add a startup probe.", fix)
+    return Cause("killed-while-starting", pod.workload, text, "" if fix else advice, fix)
 
 
 def _describe_memory(pod: PodTimeline, container: JsonObject) -> Cause:

@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
@@ -18,6 +18,7 @@ DEFAULT_GRACE_S: Final = 30
 PROBE_HANDLERS: Final = ("httpGet", "tcpSocket", "exec", "grpc")
 _TEMPLATE_KINDS: Final = ("deployment/", "statefulset/", "daemonset/")
 _SLEEP: Final = re.compile(r"(?<![\w-])sleep\s+(\d+(?:\.\d+)?)(m?)")
+_ONLY_SLEEP: Final = re.compile(r"(\S*sh -c )?\S*sleep [\d.]+[sm]?")
 _BEFORE_FIRST_COMMAND: Final = re.compile(r"(\S*sh -\w*c\s+)?(exec\s+)?(\S*/)?")
 
 
@@ -56,30 +57,43 @@ def read_grace_s(pod: PodTimeline) -> int:
 
 
 def fix_pre_stop(
-    pod: PodTimeline, containers: Sequence[JsonObject], needed_s: float, *, replaces: bool = False
+    pod: PodTimeline, containers: Sequence[JsonObject], needed_s: float, *, broken: Collection[str] = ()
 ) -> Fix | None:
-    """Return the fix that delays SIGTERM by at least `needed_s`. With `replaces`, no existing hook is kept."""
+    """Return the fix that delays SIGTERM by at least `needed_s`, and that keeps what each working hook does.
+
+    `broken` names the containers whose hooks do not work. The result is None if a hook cannot be kept.
+    """
     # Each scenario measures a slightly different need. Few sizes make them offer the same patch.
     seconds = next((each for each in (5, 15, 30) if each >= needed_s), math.ceil(needed_s))
+    short = [
+        each for each in containers if each["name"] in broken or read_pre_stop_sleep_s(each, first=True) < seconds
+    ]
+    if not short or any("httpGet" in read_pre_stop(each) and each["name"] not in broken for each in short):
+        return None
     kept_s, patches = 0.0, []
-    for container in containers:
+    for container in short:
         hook = read_pre_stop(container)
         command = (hook.get("exec") or {}).get("command") or ()
         new: JsonObject = {**dict.fromkeys(hook), "sleep": {"seconds": seconds}}
-        if command and not replaces and not re.fullmatch(r"(\S*sh -c )?\S*sleep \S+", " ".join(command)):
+        if command and container["name"] not in broken and not _ONLY_SLEEP.fullmatch(" ".join(command)):
             # A container has only one hook, and this one does more than sleep.
             new = {"exec": {"command": ["sh", "-c", f'sleep {seconds}; exec "$@"', "sh", *command]}}
             kept_s = max(kept_s, read_pre_stop_sleep_s(container))
         patches.append({"name": container["name"], "lifecycle": {"preStop": new}})
     spec: JsonObject = {"containers": patches}
-    text = f"add a preStop sleep of {seconds} s to {pod.workload}"
-    if any(map(read_pre_stop, containers)):
-        how = "a sleep action of" if replaces else "first sleep for"
-        text = f"make the preStop hook of {pod.workload} {how} {seconds} s"
+    text = ", and ".join(_describe_sleep(pod, each, seconds, is_broken=each["name"] in broken) for each in short)
     if read_grace_s(pod) < seconds + kept_s + 5:
         spec["terminationGracePeriodSeconds"] = grace_s = max(DEFAULT_GRACE_S, seconds + math.ceil(kept_s) + 10)
         text += f", and raise its grace period to {grace_s} s"
     return fix_template(pod.workload, text, spec)
+
+
+def _describe_sleep(pod: PodTimeline, container: JsonObject, seconds: int, *, is_broken: bool) -> str:
+    has_several = len(meta.spec(pod.pod)["containers"]) > 1
+    subject = f"container {container['name']} of {pod.workload}" if has_several else pod.workload
+    if not read_pre_stop(container):
+        return f"add a preStop sleep of {seconds} s to {subject}"
+    return f"make the preStop hook of {subject} {'a sleep action of' if is_broken else 'first sleep for'} {seconds} s"
 
 
 def replace_handler(probe: JsonObject, handler: JsonObject) -> JsonObject:

@@ -39,15 +39,20 @@ def describe_loss(scene: Scene, pod: PodTimeline, loss: Loss) -> Cause | None:
 def propose_spread(scene: Scene, pod: PodTimeline, text: str, shared: JsonObject | None = None) -> Cause:
     """Return the cause for replicas that are not kept apart. `shared` selects those of several workloads."""
     is_on_node = any(each.is_on_node for each in list_own_volumes(pod.pod, pod.workload))
+    spread = "Add a topology spread constraint."
+    if meta.spec(pod.pod).get("topologySpreadConstraints"):
+        spread = "Let its topology spread constraints cover nodes and zones, with maxSkew: 1 and DoNotSchedule."
     if patches.has_volume_claim(pod) or is_on_node:
-        advice = (
-            "Add a topology spread constraint. Its volumes may tie the pods to where they are, so move those too."
-        )
+        advice = f"{spread} Its volumes may tie the pods to where they are, so move those too."
         return Cause("replicas-in-one-place", pod.workload, text, advice)
     _, unpin = _explain_placement(meta.spec(pod.pod), patches.HOSTNAME_LABEL)
-    what = f"add topology spread constraints to {pod.workload}{', and do not pin it to one place' if unpin else ''}"
+    what = f"add topology spread constraints to {pod.workload}"
+    if meta.spec(pod.pod).get("topologySpreadConstraints"):
+        what = f"tighten the topology spread constraints of {pod.workload}"
+    if unpin:
+        what += ", and do not pin it to one place"
     fix = patches.fix_template(pod.workload, what, {**unpin, **patches.build_spread(scene, pod, shared)})
-    return Cause("replicas-in-one-place", pod.workload, text, "" if fix else "Add a topology spread constraint.", fix)
+    return Cause("replicas-in-one-place", pod.workload, text, "" if fix else spread, fix)
 
 
 def _explain_placement(spec: JsonObject, key: str) -> tuple[str, JsonObject]:
@@ -83,12 +88,22 @@ def describe_one_replica(scene: Scene, pod: PodTimeline, happened: str) -> Cause
     is_last = not scene.upstream.get(workload) and any(workload in each for each in scene.upstream.values())
     # A second copy of a database or a cache would split its data. What others call and calls nothing may be one.
     if (data := describe_data(scene, pod)) or is_last or not is_serving or not workload.startswith("deployment/"):
-        advice = "Run a second replica, in a way that keeps its data consistent"
-        return Cause("one-replica", workload, text, f"{advice}: {data}." if data else f"{advice}.")
+        return Cause("one-replica", workload, text, advise_on_only_pod(scene, workload, data))
     scale = Edit(workload, {"spec": {"replicas": 2, "template": {"spec": patches.build_spread(scene, pod)}}})
     edits = scale, patches.build_pdb_edit(scene, pod)
     what = f"run 2 replicas of {workload}, spread out and with a PDB, unless it keeps data in its memory or container"
     return Cause("one-replica", workload, text, fix=Fix(what, edits))
+
+
+def advise_on_only_pod(scene: Scene, workload: str, data: str | None) -> str:
+    """Return the advice for a workload with one pod that may keep data. `data` is what `describe_data` says."""
+    advice = "Run a second replica, in a way that keeps its data consistent" + (f": {data}." if data else ".")
+    if workload not in scene.possible_singletons:
+        return advice
+    return (
+        f"If it is meant to have one pod and to be down while that restarts, list {workload} under `singletons` in "
+        f"the check file, or pass `--singleton {workload}`. Otherwise, {advice[0].lower()}{advice[1:]}"
+    )
 
 
 def describe_data(scene: Scene, pod: PodTimeline) -> str | None:

@@ -56,6 +56,8 @@ class Scene:
     endpoint_delay_s: float = 0.0
     is_temporary: bool = False
     """Whether it was a check's own cluster, against which no command can be run afterwards."""
+    possible_singletons: Collection[str] = ()
+    """The workloads that the user of a check could declare singletons, and has not."""
 
     def advise_log(self, pod: PodTimeline, *flags: str) -> str:
         """Return a sentence that says how to read a pod's log, with these flags of kubectl."""

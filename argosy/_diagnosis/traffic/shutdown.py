@@ -5,11 +5,11 @@ endpoints. Requests are lost if the first is faster, or if the program drops the
 """
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy._diagnosis.traffic import patches
+from argosy._diagnosis.traffic import availability, patches
 from argosy._diagnosis.traffic.findings import Cause
 from argosy._diagnosis.traffic.samples import Outcome, Request
 from argosy._diagnosis.traffic.scene import PROXY_LAG_S, SLACK_S, Explained, Scene, format_seconds, group, shorten
@@ -26,7 +26,7 @@ HANDLE_SIGTERM: Final = (
 )
 PASS_SIGTERM: Final = (
     f"{HANDLE_SIGTERM} A container's first process gets no default action for SIGTERM, and a shell does not pass it "
-    "on, so start the server with `exec`."
+    "on. If a shell or a script starts the server, it must do so with `exec`."
 )
 
 
@@ -43,7 +43,12 @@ class Stop:
     removed_s: float
     """When it left the endpoints."""
     exit: Exit | None
-    has_failed_hook: bool
+    broken_hooks: Collection[str]
+    """The containers whose preStop hooks did not do their work."""
+
+    @property
+    def has_failed_hook(self) -> bool:
+        return self.containers[0]["name"] in self.broken_hooks
 
     @property
     def grace_s(self) -> int:
@@ -87,9 +92,8 @@ def read_stop(scene: Scene, pod: PodTimeline) -> Stop | None:
     last_s = max((each.ended_s for each in scene.requests[-1:]), default=deleted_s)
     removed_s = next((at_s for at_s, is_up in pod.endpoint if not is_up and at_s >= deleted_s - SLACK_S), last_s)
     exits = {each.container: each for each in pod.exits if each.at_s >= deleted_s - SLACK_S}
-    # The kubelet reports a hook that outlasts the grace period as failed too.
-    failures = (each for each in pod.events if each.reason == "FailedPreStopHook")
-    failed = {each.container for each in failures if each.at_s < deleted_s + patches.read_grace_s(pod)}
+    own = meta.spec(pod.pod)["containers"]
+    failed = {each["name"] for each in own if _is_hook_broken(pod, each, deleted_s, exits.get(each["name"]))}
 
     def delay_s(container: JsonObject) -> float:
         sleep_s = 0.0 if container["name"] in failed else patches.read_pre_stop_sleep_s(container, first=True)
@@ -102,9 +106,22 @@ def read_stop(scene: Scene, pod: PodTimeline) -> Stop | None:
             containers.append(each)
     containers.sort(key=delay_s)
     name = containers[0]["name"]
-    return Stop(
-        pod, containers, deleted_s, deleted_s + delay_s(containers[0]), removed_s, exits.get(name), name in failed
-    )
+    return Stop(pod, containers, deleted_s, deleted_s + delay_s(containers[0]), removed_s, exits.get(name), failed)
+
+
+def _is_hook_broken(pod: PodTimeline, container: JsonObject, deleted_s: float, ended: Exit | None) -> bool:
+    """Return whether a preStop hook failed before it had done its work.
+
+    The kubelet also reports a hook as failed if it outlasts the grace period, or the server that it has stopped.
+    """
+    events = (each for each in pod.events if each.reason == "FailedPreStopHook")
+    failed_s = min((each.at_s for each in events if each.container == container["name"]), default=math.inf)
+    if failed_s >= deleted_s + patches.read_grace_s(pod):
+        return False
+    if sleep_s := patches.read_pre_stop_sleep_s(container, first=True):
+        return failed_s < deleted_s + sleep_s - SLACK_S
+    # Only a command runs in the container, and so ends with it. An exit's time may be a second late.
+    return "exec" not in patches.read_pre_stop(container) or ended is None or failed_s < ended.at_s - 1.0
 
 
 def explain_stopping_pods(scene: Scene, lost: Sequence[Request]) -> Iterator[Explained]:
@@ -126,6 +143,10 @@ def explain_stopping_pods(scene: Scene, lost: Sequence[Request]) -> Iterator[Exp
             for writer in (_describe_cut_requests, _describe_kept_connections):
                 if all(request.latency_s < 1.0 for _, request in by_writer.get(writer, ())):
                     by_writer[_describe_early_stop] += by_writer.pop(writer, [])
+            # No sleep helps a pod that has no successor yet. The rule for gaps explains its requests.
+            by_stop = group(by_writer.pop(_describe_early_stop), lambda hit: id(hit[0])).values()
+            if early := [hit for own in by_stop if not _leaves_lasting_gap(scene, own[0][0]) for hit in own]:
+                by_writer = {_describe_early_stop: early, **by_writer}
         for found, own in by_writer.items():
             assert found is not None
             yield Explained(found(scene, own), [request for _, request in own])
@@ -151,6 +172,13 @@ def explain_stopping_upstream(scene: Scene, lost: Sequence[Request]) -> Iterator
     if len(hits) >= 0.9 * len(lost):
         for same in group(hits, lambda hit: hit[0].pod.workload).values():
             yield Explained(_describe_early_stop(scene, same), [request for _, request in same])
+
+
+def _leaves_lasting_gap(scene: Scene, stop: Stop) -> bool:
+    """Return whether a pod's deletion left its workload without a pod, for a reason that no patch removes."""
+    gaps = availability.find_gaps(scene, stop.pod.workload)
+    own = (each for each in gaps if abs(each.begun_s - stop.deleted_s) <= PROXY_LAG_S)
+    return any((cause := availability.describe_gap(scene, each)) and not cause.fix for each in own)
 
 
 def _choose_writer(stop: Stop, request: Request) -> Writer | None:
@@ -190,10 +218,10 @@ def _describe_early_stop(scene: Scene, hits: Hits) -> Cause:
         for each in stop.containers
         if each is stop.containers[0] or patches.read_pre_stop_sleep_s(each, first=True) < lag_s + 1
     ]
-    fix = patches.fix_pre_stop(pod, short, needed_s, replaces=stop.has_failed_hook)
-    advice = (
-        "" if fix else f"Add a preStop sleep of {math.ceil(needed_s)} s, so that it serves until no proxy uses it."
-    )
+    fix, advice = patches.fix_pre_stop(pod, short, needed_s, broken=stop.broken_hooks), ""
+    if not fix:
+        how = "Let its preStop hook first wait" if patches.read_pre_stop(short[0]) else "Add a preStop sleep"
+        advice = f"{how} for {math.ceil(needed_s)} s, so that it serves until no proxy uses it."
     if stop.has_failed_hook:
         text = f"the preStop hook of {stop.subject} failed, so it {what}, and {still}"
         return Cause("pre-stop-fails", pod.workload, text, advice, fix)
@@ -218,7 +246,9 @@ def _describe_cut_requests(scene: Scene, hits: Hits) -> Cause:
     helps = needed_s > patches.read_pre_stop_sleep_s(stop.containers[0]) and all(
         request.sent_s <= each.removed_s + PROXY_LAG_S for each, request in hits
     )
-    fix = patches.fix_pre_stop(stop.pod, stop.containers, needed_s) if helps else None
+    fix = None
+    if helps and not _leaves_lasting_gap(scene, stop):
+        fix = patches.fix_pre_stop(stop.pod, stop.containers, needed_s, broken=stop.broken_hooks)
     return Cause("cuts-requests-in-flight", stop.pod.workload, text, HANDLE_SIGTERM, fix)
 
 

@@ -98,6 +98,12 @@ def _describe_dropped(evidence: Evidence, writes: Sequence[Write]) -> Cause:
             f"Check what {shorten(workers[0])} does with a job whose call to {dependency} fails: it must keep it "
             "for longer than the outage lasts, and must not take an error for success."
         )
+        if is_user and evidence.outage.replaces_pods:
+            advice = (
+                f"{dependency} may have sent these jobs to a worker that it could no longer reach, or not have saved "
+                "them. Use a queue that stores a job until it is acknowledged, and no blocking pop such as BRPOP. If "
+                f"yours does, check that {shorten(workers[0])} keeps a job that has failed."
+            )
         return Cause("dropped-on-error", workers[0], text, advice)
     advice = f"Check that the server acknowledges a request only once {dependency} has confirmed that it is stored."
     if workers:

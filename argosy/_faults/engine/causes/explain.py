@@ -99,4 +99,5 @@ def build_scene(evidence: Evidence) -> Scene:
         losses,
         evidence.endpoint_delay_s,
         evidence.is_temporary,
+        sorted({each.workload for each in evidence.pods} - evidence.singletons.keys()),
     )

@@ -81,20 +81,30 @@ def _describe_liveness(scene: Scene, evidence: Evidence, pod: PodTimeline, ended
     restarted = f"so the kubelet restarted {pluralize(count, 'pod')}"
     if reason is _Reason.USES_DEPENDENCY:
         text = f"{subject} needs {dependency}: it failed while {describe_fault(evidence)}, {restarted}"
-        advice = "" if fix else "Let the liveness probe check only the process itself."
+        advice = "" if fix else _advise_on_probe(probe, "liveness", dependency)
         return Cause("liveness-needs-dependency", pod.workload, text, advice, fix)
     return _describe_busy_probe(evidence, pod, reason, f"{subject} timed out, {restarted}", fix)
 
 
+def _advise_on_probe(probe: JsonObject, kind: str, dependency: str) -> str:
+    if "tcpSocket" in probe:  # Such a probe calls nothing.
+        return f"Keep accepting connections on port {probe['tcpSocket']['port']} while {dependency} is down."
+    return f"Leave {dependency} out of the {kind} probe."
+
+
 def _describe_busy_probe(evidence: Evidence, pod: PodTimeline, reason: _Reason, what: str, fix: Fix | None) -> Cause:
     dependency, fault = name_dependency(evidence), describe_fault(evidence)
-    advice = f"Give calls to {dependency} a short timeout, and limit how many workers may wait for it."
+    advice = f"Shorten the time for which a request may wait for {dependency}, or let fewer workers wait for it."
     if reason is _Reason.NO_FREE_WORKER:
         text = f"while {fault}, the requests that waited for it left {shorten(pod.workload)} no free worker: {what}"
         return Cause("workers-exhausted", pod.workload, text, advice, fix)
     text = f"while {fault}, {what}: either the probe waits for {dependency} too, or waiting requests use every worker"
     return Cause(
-        "probe-waits-for-dependency", pod.workload, text, f"Let the probe check only the process. {advice}", fix
+        "probe-waits-for-dependency",
+        pod.workload,
+        text,
+        f"If the probe calls {dependency}, leave that out. {advice}",
+        fix,
     )
 
 
@@ -159,10 +169,11 @@ def explain_need(scene: Scene, evidence: Evidence, lost: Sequence[Request]) -> I
     failed = f"while {fault}, {shorten(workload)} stayed up but failed {own[0].name} ({format_errors(own)})"
     if sum(each.has_waited for each in own) * 2 > len(own):
         waited = format_seconds(max(each.latency_s for each in own))
-        text = f"{failed}: it has no timeout for {dependency} that ends the wait within {waited}"
-        yield Cause(
-            "no-timeout", workload, text, f"Give calls to {dependency} a short timeout, and then go on without it."
+        advice = (
+            f"Let the whole wait for {dependency} end sooner, including connecting, waiting for the pool and all "
+            "retries, and then go on without it."
         )
+        yield Cause("no-timeout", workload, f"{failed}: requests waited for up to {waited}", advice)
     else:
         advice = f"Catch the errors of calls to {dependency}, and go on without it."
         yield Cause("no-fallback", workload, f"{failed}: it does not go on without {dependency}", advice)
@@ -199,5 +210,5 @@ def describe_readiness(scene: Scene, evidence: Evidence, pod: PodTimeline) -> Ca
         return _describe_busy_probe(evidence, pod, reason, timed_out, fix)
     dependency = name_dependency(evidence)
     text = f"{subject} needs {dependency}: it failed while {describe_fault(evidence)}, so its pods left the endpoints"
-    advice = "" if fix else f"Leave {dependency} out of the readiness probe."
+    advice = "" if fix else _advise_on_probe(probe, "readiness", dependency)
     return Cause("readiness-needs-dependency", pod.workload, text, advice, fix)

@@ -1,7 +1,8 @@
 """Explains why pods did not recover after a dependency returned, from the connections and lookups that nodes saw."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from argosy._diagnosis.pod_facts import Connections, PodFacts
 from argosy._diagnosis.traffic import exits
@@ -19,6 +20,15 @@ from argosy._faults.engine.evidence import (
 from argosy._faults.engine.judges.crashes import is_crash_looping
 from argosy._kube.objects import meta
 
+_SOCKET_OPTION: Final = "its read timeout or the socket option TCP_USER_TIMEOUT"
+_SETTINGS: Final = {
+    3306: "`read_timeout` in mysqlclient, PyMySQL and mysql2 for Ruby, or `socketTimeout` in JDBC",
+    5432: "`tcp_user_timeout` in libpq, which psycopg and Ruby's pg use, or `socketTimeout` in JDBC",
+    5672: "AMQP heartbeats",
+    6379: "`socketTimeout` in ioredis or `socket_timeout` in redis-py",
+}
+"""The settings of common clients that end a dead connection, by the usual port of their server."""
+
 
 @dataclass(frozen=True)
 class _Link:
@@ -33,6 +43,8 @@ class _Link:
     """Those since the fault began, the latest first."""
     held: int
     """The number of connections that it had open at the end."""
+    dead: int
+    """How many of those are known to be older than a fault that no connection has survived."""
 
 
 def explain_no_recovery(scene: Scene, evidence: Evidence, failure: Failure) -> list[Cause]:
@@ -41,7 +53,11 @@ def explain_no_recovery(scene: Scene, evidence: Evidence, failure: Failure) -> l
         return list(_explain_failed_lookups(evidence, failure))
     causes = []
     for link in _list_links(scene, evidence, failure):
-        cause = _describe_stale_address(evidence, link) or _describe_silence(scene, evidence, failure, link)
+        cause = (
+            _describe_stale_address(evidence, link)
+            or _describe_silence(scene, evidence, failure, link)
+            or _describe_remaining_connections(failure, link)
+        )
         causes += [cause] if cause else []
     return causes
 
@@ -62,6 +78,16 @@ def explain_crash_loops(evidence: Evidence) -> list[Cause]:
         is_killed = evidence.category is Category.LOSS and pod.name in evidence.hit
         causes.append(Cause("crash-loop", pod.workload, text, advice if is_killed else ""))
     return causes
+
+
+def advise_on_dead_connections(dependency: Dependency) -> str:
+    """Return the advice for a client that keeps connections whose packets are lost."""
+    settings = next((_SETTINGS[each] for each in dependency.ports if each in _SETTINGS), _SOCKET_OPTION)
+    return (
+        f"Let the client close a connection to {dependency.name} that gets no reply, with {settings}. A timeout for "
+        "single calls often leaves it open, and TCP keepalive does not act while sent data is unacknowledged. A "
+        "connection that only listens also needs a regular ping."
+    )
 
 
 def _explain_failed_lookups(evidence: Evidence, failure: Failure) -> Iterator[Cause]:
@@ -106,8 +132,19 @@ def _list_links(scene: Scene, evidence: Evidence, failure: Failure) -> Iterator[
             recent = sorted(
                 (each for each in attempts if each.last_s >= evidence.fault_s), key=lambda each: -each.last_s
             )
-            held = sum(each.count for each in facts.open_connections if each.address in addresses)
-            yield _Link(pod, dependency, facts, back_s, recent, held)
+            held = [each for each in facts.open_connections if each.address in addresses]
+            used_s = (facts.now_s - idle_s for each in held for idle_s in each.idle_times.values())
+            dead = sum(at_s < _find_cut_s(evidence, own) for at_s in used_s)
+            yield _Link(pod, dependency, facts, back_s, recent, sum(each.count for each in held), dead)
+
+
+def _find_cut_s(evidence: Evidence, servers: Sequence[PodTimeline]) -> float:
+    """Return the time before which all connections to a dependency's pods are dead, or 0 if the fault spares them."""
+    if evidence.outage.forgets_connections:
+        return evidence.healed_s
+    if not evidence.outage.replaces_pods:
+        return 0.0
+    return min((at_s for pod in servers for at_s, _ in pod.starts if at_s >= evidence.fault_s), default=0.0)
 
 
 def _list_addresses(scene: Scene, dependency: Dependency, facts: PodFacts) -> set[str]:
@@ -145,6 +182,21 @@ def _describe_stale_address(evidence: Evidence, link: _Link) -> Cause | None:
     return Cause("stale-address", link.pod.workload, text, advice)
 
 
+def _describe_remaining_connections(failure: Failure, link: _Link) -> Cause | None:
+    """Explain a pod that has replaced only some of its dead connections, and that still fails."""
+    lost = [each for each in failure.requests if each.pod == link.pod.name and each.has_failed]
+    if not link.dead or not (lost or (failure.symptom is Symptom.SILENT and link.pod.name in failure.pods)):
+        return None
+    text = (
+        f"{shorten(link.pod.workload)} keeps {pluralize(link.dead, 'dead connection')} to {link.dependency.name}: "
+        f"{link.pod.name} had not closed {'it' if link.dead == 1 else 'them'} "
+        f"{format_seconds(link.facts.now_s - link.back_s)} after the fault"
+    )
+    if lost:
+        text += f", and still failed requests ({format_errors(lost)})"
+    return Cause("waits-on-dead-connection", link.pod.workload, text, advise_on_dead_connections(link.dependency))
+
+
 def _describe_silence(scene: Scene, evidence: Evidence, failure: Failure, link: _Link) -> Cause | None:
     """Explain a pod that kept running, and made no attempt to connect after the dependency had returned."""
     pod, name, dependency = link.pod, shorten(link.pod.workload), link.dependency.name
@@ -168,7 +220,7 @@ def _describe_silence(scene: Scene, evidence: Evidence, failure: Failure, link: 
     silent = f"made no attempt to connect in the {waited} after {event}"
     result = f"failed requests ({format_errors(lost)})" if lost else "was not ready"
     if failure.symptom is Symptom.SILENT:
-        result = "did no more work"
+        result = f"did not use {dependency} again"
     if pod.starts[0][0] >= evidence.fault_s:
         tries = sum(each.count for each in link.attempts)
         tried = (
@@ -176,18 +228,17 @@ def _describe_silence(scene: Scene, evidence: Evidence, failure: Failure, link: 
             if tries
             else f"could not use {dependency}"
         )
-        text = f"{name} does not retry at startup: a new pod {tried}, kept running, {silent}, and {result}"
+        mistake = "gives up" if tries > 1 else "does not retry"
+        text = f"{name} {mistake} at startup: a new pod {tried}, kept running, {silent}, and {result}"
         advice = (
             f"Retry the first connection to {dependency} until it succeeds, or exit so that Kubernetes restarts it."
         )
         return Cause("no-retry-at-start", pod.workload, text, advice)
     is_waiting = sum(each.has_waited for each in lost) * 2 > len(lost)
     if link.held and (is_waiting or not lost or evidence.outage.forgets_connections):
-        text = (
-            f"{name} has no timeout on its {pluralize(link.held, 'old connection')} to {dependency}: it kept waiting"
-        )
-        advice = f"Set a timeout on calls to {dependency} and TCP keepalive, and replace a connection that times out."
-        return Cause("waits-on-dead-connection", pod.workload, f"{text}, {silent}, and {result}", advice)
+        text = f"{name} keeps {pluralize(link.held, 'dead connection')} to {dependency}"
+        advice = advise_on_dead_connections(link.dependency)
+        return Cause("waits-on-dead-connection", pod.workload, f"{text}: it {silent}, and {result}", advice)
     advice = (
         f"Open a new connection to {dependency} after an error, without a limit on attempts. A pool must drop a "
         "broken connection and free its place."

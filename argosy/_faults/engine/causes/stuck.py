@@ -49,7 +49,9 @@ def _describe_pdbs(scene: Scene, pod: PodTimeline) -> Cause | None:
     text = f"{pdb} allows no eviction of {name}: it has {field}: {spec.get(field, 0)}, and there "
     if total == 1:
         one = placement.describe_one_replica(scene, pod, "")
-        return Cause("pdb-blocks-drain", pod.workload, f"{text}is one replica", one.advice, one.fix)
+        # A singleton's PDB would still block the drain.
+        advice = f"Remove {pdb}, or set maxUnavailable: 1 in it. {one.advice}" if one.advice else ""
+        return Cause("pdb-blocks-drain", pod.workload, f"{text}is one replica", advice, one.fix)
     fix = Fix(f"set maxUnavailable: 1 in {pdb}", (patches.build_pdb_edit(scene, pod),))
     return Cause("pdb-blocks-drain", pod.workload, f"{text}are {total} replicas", fix=fix)
 

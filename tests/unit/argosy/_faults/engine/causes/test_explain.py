@@ -86,6 +86,36 @@ def test_hook_that_fails_is_replaced_by_the_sleep_action() -> None:
     assert fixed(run, only(run.explain(), "pre-stop-fails"))["main"]["lifecycle"] == SLEEP
 
 
+def test_hook_that_ends_with_the_server_that_it_has_stopped_is_neither_blamed_nor_replaced() -> None:
+    hook = {"preStop": {"exec": {"command": ["sh", "-c", "sleep 5; kill -QUIT 1; sleep 30"]}}}
+    run = Scenario("rollout", lifecycle=hook)
+    run.old[0].pod["spec"]["containers"].append({"name": "php"})
+    run.delete(run.old[0], 105, 110.2)
+    run.old[0].exits.append(Exit("php", 105.1, 0))
+    run.old[0].events.append(PodEvent(110.1, "FailedPreStopHook", "", "main"))
+    run.send(run.old[0], [105.5], "HTTP 502")
+    cause = only(run.explain(), "exits-while-endpoint")
+    assert cause.text.startswith("container php of api exited")
+    assert cause.fix.text == "add a preStop sleep of 5 s to container php of deployment/api"
+
+
+def test_hook_that_fails_only_because_it_stops_the_server_at_once_is_kept() -> None:
+    run = Scenario("rollout", lifecycle={"preStop": {"exec": {"command": ["sh", "-c", "nginx -s quit; sleep 9"]}}})
+    run.delete(run.old[0], 105, 105.4)
+    run.old[0].events.append(PodEvent(105.3, "FailedPreStopHook", "", "main"))
+    run.send(run.old[0], [105.5], "HTTP 502")
+    hook = fixed(run, only(run.explain(), "exits-while-endpoint"))["main"]["lifecycle"]["preStop"]
+    assert hook["exec"]["command"][-1] == "nginx -s quit; sleep 9"
+
+
+def test_http_hook_that_works_is_not_replaced() -> None:
+    run = Scenario("rollout", lifecycle={"preStop": {"httpGet": {"path": "/drain", "port": 8080}}})
+    run.delete(run.old[0], 105, 105.4)
+    run.send(run.old[0], [105.5], "HTTP 502")
+    cause = only(run.explain(), "exits-while-endpoint")
+    assert not cause.fix and cause.advice.startswith("Let its preStop hook first wait")
+
+
 def test_grace_period_that_cuts_the_hook_short() -> None:
     hook = {"preStop": {"exec": {"command": ["sleep", "10"]}}}
     run = Scenario("rollout", lifecycle=hook, spec={"terminationGracePeriodSeconds": 1})
@@ -230,6 +260,39 @@ def test_change_that_leaves_no_pod(nodes: str, strategy: dict, evicts: bool, rul
             "type": "RollingUpdate",
             "rollingUpdate": {"maxUnavailable": 0, "maxSurge": "25%"},
         }
+
+
+def test_only_pod_with_a_pvc_may_be_a_singleton_and_gets_no_useless_sleep() -> None:
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    run = Scenario("rollout", "1", spec={"volumes": volumes}, deployment={"strategy": {"type": "Recreate"}})
+    run.delete(run.old[0], 101, 101.2)
+    run.add_pod("api-new", created_s=103, ready_s=106)
+    run.send(run.old[0], [101.5, 102.5], "HTTP 502")
+    run.send(None, [104, 107], "HTTP 503")
+    cause = only(run.explain(), "recreate-strategy")
+    assert not cause.fix and "`singletons`" in cause.advice
+    assert "singleton" not in only(run.explain(singletons={API: [GET]}), "recreate-strategy").advice
+
+
+@pytest.mark.parametrize(
+    ("events", "new_owner", "rule"),
+    [
+        ("pre-install, pre-upgrade", "2", "workload-is-hook"),
+        ("pre-install, pre-upgrade", "1", "all-pods-deleted"),
+        ("pre-install", "2", "all-pods-deleted"),
+    ],
+)
+def test_deployment_that_helm_deletes(events: str, new_owner: str, rule: str) -> None:
+    run = Scenario("rollout", lifecycle=SLEEP)
+    run.deployment["metadata"] = {"annotations": {"helm.sh/hook": events}}
+    run.add_pod("api-new", created_s=102, ready_s=110)
+    for pod in run.pods:
+        uid = new_owner if pod.created_s else "1"
+        pod.pod["metadata"]["ownerReferences"] = [{"kind": "ReplicaSet", "uid": uid, "controller": True}]
+    for pod in run.old:
+        run.delete(pod, 101, 106.1)
+    run.send(None, [104, 109], "HTTP 503")
+    only(run.explain(), rule)
 
 
 def test_replicas_on_one_node_are_spread_and_unpinned() -> None:
@@ -399,6 +462,26 @@ def test_errors_that_outlast_the_move_of_a_dependency(error: str, facts: dict, r
     run.send(run.old[0], [150, 155], error)
     run.observe(run.old[0], **facts)
     assert [each.rule for each in run.explain(Symptom.LASTING_ERRORS)] == [rule] * bool(rule)
+
+
+@pytest.mark.parametrize(("idle_s", "rule"), [(61.0, "waits-on-dead-connection"), (9.0, "")])
+def test_client_that_has_replaced_only_one_of_its_connections(idle_s: float, rule: str) -> None:
+    run = Scenario("connections-dropped")
+    run.use_db()
+    run.send(run.old[0], [150, 155], "timed out")
+    held = OpenConnections(DB_IP, 5432, 2, idle_times={"1": idle_s, "2": 40.0})
+    again = Connections("TCP", DB_IP, 5432, "connected", 3, 0, 120)
+    run.observe(run.old[0], open_connections=(held,), connections=(again,))
+    causes = run.explain(Symptom.LASTING_ERRORS, healed_s=100.5)
+    assert [each.rule for each in causes] == [rule] * bool(rule)
+    assert all("keeps 1 dead connection" in each.text and "tcp_user_timeout" in each.advice for each in causes)
+
+
+def test_facts_say_when_lasting_errors_began() -> None:
+    run = Scenario("connections-dropped")
+    run.send(run.old[0], [101, 130, 150, 155], "timed out")
+    facts = list_facts(run.build(), Failure(Symptom.LASTING_ERRORS, "", run.requests[2:]))
+    assert facts[0] == f"{GET} failed (4 timed out) for 54 s, starting 1.0 s into the scenario"
 
 
 def test_failed_lookup_that_is_kept() -> None:
