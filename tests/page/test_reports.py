@@ -15,12 +15,17 @@ from argosy._faults.chaos_test.result import ClusterEvent
 from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.conclusion import conclude
 from argosy._faults.check.reporting.report import Destinations, publish
+from argosy._faults.check.result import Excused
+from argosy._kube.versions.releases import RELEASE
 from tests.page.browser import WIDTHS, open_page
 from tests.page.recordings import MARKUP
 from tests.unit.argosy._faults.chaos_test.applications import Application
 from tests.unit.argosy._faults.check.saved import load_shop
+from tests.unit.argosy._faults.engine.causes.jobs import lose_jobs
 
 LONG_ERROR = "MOVED:" + "0123456789abcdef" * 20
+A4_WIDTH = 718
+"""In pixels, within margins of 1 cm."""
 
 
 @dataclass(frozen=True)
@@ -90,6 +95,46 @@ def test_a_report_shows_its_verdict_and_findings_first(browser: Browser, tmp_pat
                 expect(page.locator(f"[id='{target[1:]}']")).to_be_visible()
 
 
+def write_lost_jobs(path: Path) -> None:
+    """Write a report with lost keys, a command's output, a risk's patch, an allowance and a very long request."""
+    conclusion = conclude(lose_jobs(), Policy())
+    result = conclusion.result
+    result.scenarios[0].findings[0].output = f"Traceback:\n  {MARKUP}"
+    result.scenarios[0].excused = [Excused("lost-pod", MARKUP, "failed-request", 3, ["api-0"])]
+    result.needs = {f"GET ingress/shop/{LONG_ERROR}": {"db": {"dependency-refuses": "fails at once"}}}
+    publish(conclusion, Destinations(str(path)))
+
+
+def test_lost_keys_output_and_allowances_are_shown(browser: Browser, tmp_path: Path) -> None:
+    write_lost_jobs(path := tmp_path / "report.html")
+    with open_page(browser, path.as_uri(), 1280, awaited="h1") as page:
+        problem = page.locator("#problem-1")
+        assert count_marks(problem)["anomaly"] == problem.locator("table[id^='lost'] tr[id]").count() == 2
+        assert problem.locator(".output").inner_text() == f"Traceback:\n  {MARKUP}"
+        expect(problem.locator("h2")).not_to_contain_text("Traceback")
+        page.get_by_text("What did not count: failed request (3)").click()
+        expect(page.locator(".excused").get_by_text(MARKUP)).to_be_visible()
+        expect(page.locator("#files")).to_contain_text("report.run.xz")
+        expect(page.locator("header")).to_contain_text(f"Argosy {RELEASE}")
+
+
+@pytest.mark.parametrize("write", [write_lost_jobs, partial(write_check, has_failed=False)], ids=["failed", "passed"])
+def test_printing_loses_nothing(browser: Browser, tmp_path: Path, write: Callable[[Path], object]) -> None:
+    write(path := tmp_path / "report.html")
+    with open_page(browser, path.as_uri(), A4_WIDTH, awaited="h1") as page:
+        hidden = "(all) => all.filter((each) => !each.checkVisibility()).length"
+        assert page.locator("svg, pre, table").evaluate_all(hidden)
+        page.emulate_media(media="print")
+        assert not page.locator("svg, pre, table").evaluate_all(hidden)
+        assert page.locator("svg, table").evaluate_all(
+            "(all) => all.every((each) => each.getBoundingClientRect().right <= innerWidth)"
+        )
+        adjustments = page.locator(".legend span").evaluate_all(
+            "(all) => all.map((each) => getComputedStyle(each, '::before').printColorAdjust)"
+        )
+        assert set(adjustments) == {"exact"}
+
+
 def count_marks(plot: Locator) -> dict[str, int]:
     """Return the legend's count for each tone, which must also be drawn."""
     legend = plot.locator(".legend span:not(.event)")
@@ -113,7 +158,7 @@ def test_each_plot_of_a_check_agrees_with_the_verdict_of_its_run(
             restarts = run.locator("svg > path.bad").count()
             assert label.startswith("failed") == bool(counts.get("anomaly") or restarts), label
             assert bool(restarts) == ("were restarted" in label) == bool(run.locator(".event.bad").count())
-            if found := re.search(r"(?:(\d+) of )?(\d+) requests", label):
+            if found := re.search(r"(?:(\d+) of )?(\d+) requests(?! at once)", label):
                 failed = counts.get("anomaly", 0) + counts.get("rejected", 0)
                 retried = sum(map(int, re.findall(r"(\d+) more succeeded only on a retry", label)))
                 assert (failed, sum(counts.values())) == (int(found[1] or 0) + retried, int(found[2])), label

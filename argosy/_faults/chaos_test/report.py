@@ -5,13 +5,14 @@ from typing import Final
 
 from argosy._base.terminal import format_table
 from argosy._base.verdict import Verdict
+from argosy._diagnosis.why.rules.phrases import pluralize
 from argosy._faults.chaos_test import evidence, summary
 from argosy._faults.chaos_test.kinds import KINDS
 from argosy._faults.chaos_test.result import Anomaly, ChaosTestResult
 from argosy._faults.chaos_test.transactions import drawing, findings
 from argosy._faults.chaos_test.transactions.elle import render_elle_history
 from argosy._faults.report.files import File, render_html
-from argosy._faults.report.model import Case, Outcome, Problem, Report, Showing, Table
+from argosy._faults.report.model import Case, Companion, Outcome, Problem, Report, Showing, Table
 from argosy._faults.report.plot import Band, Event, Mark, Plot
 
 MAX_ROWS: Final = 20
@@ -65,6 +66,9 @@ def build_report(result: ChaosTestResult) -> Report:
     report = Report("chaos test", result.target, verdict, conclusion, result.elapsed_s, result.replay)
     report.problems = [_build_problem(result, each) for each in (*result.anomalies, *result.accepted)]
     report.cases = list(_list_cases(result, report))
+    report.started_s = result.started_s
+    if verdict is Verdict.PASSED and result.accepted:
+        report.condition = f"only with {pluralize(len(result.accepted), 'accepted finding')}"
     report.doubts, report.warnings = result.doubts, result.warnings
     report.notes = [note for note in result.notes if note not in result.warnings]
     report.figures = summary.list_figures(result)
@@ -79,16 +83,29 @@ def build_report(result: ChaosTestResult) -> Report:
         "fault", "Faults", [("Fault", "At", "What happened", "Outcome"), *rows], caption if result.lost else ""
     )
     errors = [(f"{count:,}", error) for error, count in summary.measure_traffic(result).errors.items()]
-    coverage = Table("coverage", "The faults that hit each pod", summary.tabulate_coverage(result))
+    caption = "Each number names a fault in the table above. It is no count."
+    coverage = Table(
+        "coverage", "The numbers of the faults that hit each pod", summary.tabulate_coverage(result), caption
+    )
     tables = [faults, coverage, Table("error", "Errors that clients saw", [("Count", "Error"), *errors[:MAX_ROWS]])]
     report.tables = [each for each in tables if len(each.rows) > 1]
     if coverage.rows and not result.is_without_faults:
         details.append("Coverage, with the numbers of the faults that hit each pod:")
         details += [f"  {line}" for line in format_table(coverage.rows)]
     report.details = details
+    report.companions = _list_companions(result)
     report.closing = list(_list_closing(result))
     report.data = summary.build_json(result)
     return report
+
+
+def _list_companions(result: ChaosTestResult) -> list[Companion]:
+    companions = [
+        Companion(result.history_file, "has every operation with its outcome"),
+        Companion(result.log_file, "has the logs of the pods"),
+        Companion(result.elle_file, "has the transactions in the format that Elle reads"),
+    ]
+    return [each for each in companions if each.path]
 
 
 def _list_closing(result: ChaosTestResult) -> Iterator[str]:

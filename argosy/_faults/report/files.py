@@ -6,6 +6,7 @@ import os
 import shlex
 import stat
 from collections.abc import Callable, Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -16,7 +17,8 @@ from argosy._diagnosis.recording.text_redaction import redact_text
 from argosy._faults.errors import MachineTrouble
 from argosy._faults.report import junit, markdown, plot, text
 from argosy._faults.report.frame import render_page
-from argosy._faults.report.model import Report
+from argosy._faults.report.model import EXCUSE_HEADER, Report
+from argosy._kube.versions.releases import RELEASE
 
 DEFAULT_DIRECTORY: Final = "argosy-results"
 
@@ -90,9 +92,10 @@ def outdate_html(path: str, command: str) -> None:
 
 def render_html(report: Report, template: str = "report/report.html", **values: object) -> bytes:
     """Return the page. Another template may extend the usual one, and gets further `values`."""
-    page = render_page(
-        template, report=report, quote=shlex.quote, at=plot, describe_remedies=text.describe_remedies, **values
-    )
+    began = f"{datetime.fromtimestamp(report.started_s, UTC):%Y-%m-%d at %H:%M} UTC" if report.started_s else ""
+    words = {"began": began, "release": RELEASE, "excuse_header": EXCUSE_HEADER, "output_title": text.OUTPUT_TITLE}
+    helpers = {"quote": shlex.quote, "at": plot, "describe_remedies": text.describe_remedies}
+    page = render_page(template, None, report=report, **words, **helpers, **values)
     return page.encode(errors="replace")
 
 
@@ -137,6 +140,9 @@ def _render_junit(report: Report) -> bytes:
     if report.doubts or (report.verdict is Verdict.INCONCLUSIVE and not is_explained):
         reasons = [*report.doubts, *report.warnings] or ["nothing was tested"]
         cases.append(junit.Case(report.command, "verdict", "error", reasons[0], "\n".join(reasons), "inconclusive"))
+    elif report.condition and report.verdict is Verdict.PASSED:
+        # CI systems show no message of a case that has passed.
+        cases.append(junit.Case(report.command, "verdict", "skipped", report.qualified_verdict))
     for each in report.cases:
         case = junit.Case(each.group, each.name, message=each.text, details=f"To pass, {each.goal}.")
         if each.outcome == "failed":
@@ -149,7 +155,8 @@ def _render_junit(report: Report) -> bytes:
             case = case._replace(status="skipped", message=f"{each.outcome}: {each.text}")
         cases.append(case)
     for risk in report.risks:
-        details = "\n".join([risk.remedy, *filter(None, [risk.patch]), f"Accept: --accept {shlex.quote(risk.id)}"])
+        accepting = None if risk.is_accepted else f"Accept: --accept {shlex.quote(risk.id)}"
+        details = "\n".join(filter(None, [risk.remedy, risk.patch, accepting]))
         message = f"{'accepted risk' if risk.is_accepted else 'risk'}: {risk.text}"
         group = f"{report.command}.risk"
         cases.append(junit.Case(group, risk.name, "failure" if risk.is_failure else "skipped", message, details))

@@ -9,11 +9,12 @@ from typing import Final
 
 from argosy._base.terminal import sanitize_text
 from argosy._diagnosis.recording.text_redaction import redact_text
-from argosy._faults.report.model import LABELS, Problem, Report, Risk
-from argosy._faults.report.text import describe_remedies
+from argosy._faults.report.model import EXCUSE_HEADER, LABELS, Problem, Report, Risk
+from argosy._faults.report.text import OUTPUT_TITLE, describe_remedies
 
 MAX_CHARS: Final = 200_000
 """GitHub drops a step's summary of more than 1 MiB."""
+MAX_PROBLEM_ROWS: Final = 10
 _PUNCTUATION: Final = re.compile(r"[\\`*_\[\]<>|~&$#!]|^[-+]|(?<=^\d)\.")
 _ACTIVE_WORD: Final = re.compile(r"(`[^`]+`(?!`)|[^\s`]*(?:://|www\.|@)[^\s`]*)")
 """Matches code, and the words that GitHub and GitLab turn into links or mentions even if they are escaped."""
@@ -24,7 +25,7 @@ def format_markdown(report: Report) -> str:
     failed = [each for each in report.problems if not each.is_accepted]
     risks = [each for each in report.risks if not each.is_accepted]
     blocks = [
-        f"## argosy {report.command}: {report.verdict.value}",
+        f"## argosy {report.command}: {_escape(report.qualified_verdict)}",
         _escape(f"{report.conclusion or report.target}."),
     ]
     blocks += _list("Note" if failed else "No verdict", report.list_doubts())
@@ -44,6 +45,8 @@ def format_markdown(report: Report) -> str:
     if report.cases:
         rows = [(LABELS[each.outcome], each.title, each.text) for each in report.cases]
         blocks += ["### Scenarios", _tabulate([("Result", "Scenario", "What happened"), *rows])]
+    if excused := [(each.title, *row) for each in report.cases for row in each.excused]:
+        blocks.append(_fold("What did not count", _tabulate([("Scenario", *EXCUSE_HEADER), *excused])))
     blocks += [block for each in report.tables for block in (f"### {_escape(each.title)}", _tabulate(each.rows))]
     blocks += [*_list("Not covered", report.not_covered), *_list("Notes", report.notes)]
     blocks += [
@@ -69,6 +72,12 @@ def _describe_problem(problem: Problem) -> Iterator[str]:
     yield "\n".join(f"- {_escape(each)}" for each in [*lines, *describe_remedies(problem), f"Finding: {problem.id}"])
     if problem.explanation:
         yield _fence("\n".join(problem.explanation))
+    if problem.output:
+        yield f"{OUTPUT_TITLE}\n\n{_fence(problem.output)}"
+    if problem.table:
+        yield _tabulate(problem.table.rows[: MAX_PROBLEM_ROWS + 1])
+        if len(problem.table.rows) > MAX_PROBLEM_ROWS + 1:
+            yield "The HTML report lists more of them."
     if problem.patch:
         yield _fence(problem.patch, "yaml")
     if problem.replay:
@@ -78,7 +87,11 @@ def _describe_problem(problem: Problem) -> Iterator[str]:
 def _describe_risk(risk: Risk) -> Iterator[str]:
     yield f"**{_escape(risk.name)}**: {_escape(f'{risk.text}. {risk.remedy}')}"
     if risk.patch:
-        yield f"<details><summary>Patch</summary>\n\n{_fence(risk.patch, 'yaml')}\n\n</details>"
+        yield _fold("Patch", _fence(risk.patch, "yaml"))
+
+
+def _fold(title: str, block: str) -> str:
+    return f"<details><summary>{title}</summary>\n\n{block}\n\n</details>"
 
 
 def _list(title: str, texts: Iterable[str]) -> list[str]:

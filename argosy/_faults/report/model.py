@@ -64,6 +64,8 @@ class Problem:
     """What accepts it in a file, in place of its ID."""
     reason: str | None = None
     """Why it is accepted."""
+    output: str = ""
+    """The end of what a failed command printed."""
 
 
 @dataclass(frozen=True)
@@ -98,7 +100,27 @@ class Run(NamedTuple):
 
     label: str
     outcome: Outcome
-    plot: Plot
+    plot: Plot | None
+
+
+class Excuse(NamedTuple):
+    """Harm that did not count against the application, in the words of a table's row."""
+
+    allowance: str
+    harm: str
+    pods: str
+    reason: str
+
+
+EXCUSE_HEADER: Final = Excuse("Allowance", "Harm", "Pods", "Why it does not count")
+
+
+class Companion(NamedTuple):
+    """A file or a directory that belongs to a report."""
+
+    path: str
+    text: str
+    """What it holds, and how to use it."""
 
 
 @dataclass
@@ -113,6 +135,7 @@ class Case:
     outcome: Outcome
     text: str
     runs: Sequence[Run] = ()
+    excused: Sequence[Excuse] = ()
 
 
 @dataclass
@@ -126,6 +149,11 @@ class Report:
     """The last line, after the verdict. Without it, the problems or doubts are the last word."""
     elapsed_s: float
     replay: str
+    condition: str = ""
+    """What the verdict depends on, such as `only with the patch a.yaml`. `conclusion` must say so too."""
+    started_s: float = 0.0
+    """The Unix time at which the run began, or 0 if that is not known."""
+    companions: Sequence[Companion] = ()
     problems: Sequence[Problem] = ()
     risks: Sequence[Risk] = ()
     cases: Sequence[Case] = ()
@@ -153,6 +181,11 @@ class Report:
         """The verdict's exit code. A missing file turns that of a pass into that for trouble with the machine."""
         has_trouble = self.unwritten and self.verdict is Verdict.PASSED
         return (Verdict.INCONCLUSIVE if has_trouble else self.verdict).exit_code
+
+    @property
+    def qualified_verdict(self) -> str:
+        """The verdict with what it depends on, such as `passed only with 1 accepted finding`."""
+        return f"{self.verdict.value} {self.condition}".rstrip()
 
     @property
     def replay_advice(self) -> str:

@@ -13,6 +13,7 @@ from argosy._faults.report.model import Problem, Report, Risk
 from argosy.deploy.lifecycle.known_secrets import redact_value
 
 INDENT: Final = " " * 6
+OUTPUT_TITLE: Final = "The command's output ended with:"
 
 
 def format_text(report: Report) -> str:
@@ -54,6 +55,8 @@ def format_problem(problem: Problem, *, names_cases: bool = True, shows_id: bool
     lines += problem.explanation
     if cases := [name for name in dict.fromkeys(each.case for each in others) if name != first.case]:
         lines.append(f"Also in: {', '.join(cases)}")
+    if problem.output:
+        lines += [OUTPUT_TITLE, textwrap.indent(problem.output, "    ")]
     lines += describe_remedies(problem)
     if problem.patch:
         lines.append(textwrap.indent(problem.patch, "    "))

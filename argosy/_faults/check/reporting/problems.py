@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from argosy._diagnosis.traffic.scene import group
 from argosy._faults.check.judging import patches
@@ -10,10 +10,13 @@ from argosy._faults.check.judging.acceptance import Acceptance, Spellings, descr
 from argosy._faults.check.judging.conclusion import Conclusion, list_passed_fixes
 from argosy._faults.check.judging.keys import Key, join_names
 from argosy._faults.check.judging.records import Record
+from argosy._faults.check.reporting.lost_keys import LostKey, list_lost_keys, tabulate_lost_keys
 from argosy._faults.check.reporting.plots import draw_run
 from argosy._faults.check.result import CheckFinding
 from argosy._faults.engine.evidence import Cause, Fix
 from argosy._faults.report.model import Problem, Risk, Showing
+
+BRIEF_OUTPUT_LINES: Final = 4
 
 
 class _Sighting(NamedTuple):
@@ -24,6 +27,7 @@ class _Sighting(NamedTuple):
     key: Key
     causes: Sequence[Cause]
     acceptances: Sequence[Acceptance]
+    lost_keys: Sequence[LostKey]
 
 
 def list_problems(conclusion: Conclusion, *, is_brief: bool = False) -> list[Problem]:
@@ -36,7 +40,8 @@ def list_problems(conclusion: Conclusion, *, is_brief: bool = False) -> list[Pro
         for finding, public in zip(record.attempt.findings, scenario.findings, strict=True):
             for key, causes in finding.by_key.items():
                 acceptances = conclusion.policy.find(Spellings.of_finding(record.attempt, finding, key))
-                sightings.append(_Sighting(record, public, key, causes, acceptances))
+                lost = list_lost_keys(record, finding.failure)
+                sightings.append(_Sighting(record, public, key, causes, acceptances, lost))
 
     def name_group(each: _Sighting) -> tuple[bool, Key]:
         # One mistake may show with each dependency, and has the same fix for all of them.
@@ -44,33 +49,41 @@ def list_problems(conclusion: Conclusion, *, is_brief: bool = False) -> list[Pro
         return bool(each.acceptances), shared if each.causes else each.key._replace(workload="")
 
     passed = list_passed_fixes(conclusion.records)
-    problems = [_build(same, passed, is_brief=is_brief) for same in group(sightings, name_group).values()]
+    groups = enumerate(group(sightings, name_group).values(), 1)
+    problems = [_build(number, same, passed, is_brief=is_brief) for number, same in groups]
     return sorted(
         problems, key=lambda each: (each.is_accepted, each.is_fixed is True, bool(each.fix), not each.advice)
     )
 
 
-def _build(sightings: list[_Sighting], passed: list[Fix], *, is_brief: bool) -> Problem:
+def _show(sighting: _Sighting) -> Showing:
+    title, cause = sighting.record.title, "; and ".join(each.text for each in sighting.causes)
+    if cause and sighting.acceptances and not sighting.finding.is_accepted:
+        return Showing(title, cause)  # The failure has another cause too, so its own text is not what is accepted.
+    return Showing(title, sighting.finding.text, cause or None)
+
+
+def _build(number: int, sightings: list[_Sighting], passed: list[Fix], *, is_brief: bool) -> Problem:
     first, causes = sightings[0], [cause for each in sightings for cause in each.causes]
-    texts = (
-        (each.record.title, each.finding.text, "; and ".join(one.text for one in each.causes)) for each in sightings
-    )
-    showings = [Showing(title, text, cause or None) for title, text, cause in dict.fromkeys(texts)]
+    showings = list(dict.fromkeys(map(_show, sightings)))
     problem = Problem(join_names(each.key for each in sightings), showings, bool(first.acceptances))
     problem.names = list(dict.fromkeys(str(each.key) for each in sightings))
     problem.reason = describe_reasons(one for each in sightings for one in each.acceptances)
     if not causes:
         facts = first.finding.facts
         problem.explanation = ["No cause was found." + (" This was observed:" if facts else ""), *facts]
+    problem.output = first.finding.output
     problem.advice = next((each.advice for each in causes if each.advice), None)
     _add_fix(problem, [each for each in sightings if any(one.fix for one in each.causes)], passed, is_brief=is_brief)
     if is_brief:
         problem.explanation = problem.explanation[:2]
+        problem.output = "\n".join(problem.output.splitlines()[-BRIEF_OUTPUT_LINES:])
         if others := sorted({each.workload for each in causes} - {each.workload for each in causes[:1]}):
             showings[0] = showings[0]._replace(cause=f"{showings[0].cause}; likewise {', '.join(others)}")
     else:
         showings[0] = showings[0]._replace(plot=draw_run(first.record.attempt))
         problem.replay = first.finding.replay
+        problem.table = tabulate_lost_keys(f"lost-{number}", [key for each in sightings for key in each.lost_keys])
     return problem
 
 

@@ -17,14 +17,16 @@ from argosy._faults.check.judging.records import Record
 from argosy._faults.check.judging.refusals import describe_refusals
 from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.check.reporting import saved_run
+from argosy._faults.check.reporting.lost_keys import list_lost_keys
 from argosy._faults.check.reporting.plots import draw_run
 from argosy._faults.check.reporting.problems import list_problems, list_risks
 from argosy._faults.check.reporting.saved_run import SavedRun
+from argosy._faults.check.reporting.tolerances import describe_condition, describe_excused
 from argosy._faults.check.result import CheckResult, ScenarioResult
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.report.console import Console
 from argosy._faults.report.files import File, list_ci_files, render_html
-from argosy._faults.report.model import LABELS, Accepting, Case, Report, Run, Table
+from argosy._faults.report.model import LABELS, Accepting, Case, Companion, Report, Run, Table
 from argosy._faults.report.replay import redact_command
 from argosy._faults.report.text import format_text
 
@@ -120,10 +122,15 @@ def _build_report(conclusion: Conclusion, result: CheckResult) -> Report:
     counts = Counter(each.outcome for each in result.scenarios)
     totals = ", ".join(f"{counts[outcome]} {outcome}" for outcome in LABELS if counts[outcome])
     minutes, seconds = divmod(round(result.elapsed_s), 60)
-    last = f"{result.target}, after {minutes} min {seconds} s" + (f". Scenarios: {totals}" if totals else "")
+    condition = describe_condition(result, conclusion.logbook.patches)
+    last = ", ".join(filter(None, [result.target, condition, f"after {minutes} min {seconds} s"]))
+    if totals:
+        last += f". Scenarios: {totals}"
     if count := sum(not each.is_accepted for each in risks):
         last += f". Risks: {count}, which {'--strict counts' if result.is_strict else 'only --strict would count'}"
     report = Report("check", result.target, Verdict(result.verdict), last, result.elapsed_s, result.replay)
+    report.condition, report.started_s = condition, result.started_s
+    report.companions = _list_companions(result)
     report.problems = list_problems(conclusion)
     report.risks = risks
     report.accepting = _offer_entries(report, conclusion.policy)
@@ -154,17 +161,35 @@ def _build_report(conclusion: Conclusion, result: CheckResult) -> Report:
         f"{workload} depends on": ", ".join(names) or "nothing" for workload, names in result.dependencies.items()
     }
     report.data = {key: value for key, value in msgspec.to_builtins(result).items() if key != "summary"}
+    failures = ((record, each.failure) for record in conclusion.records for each in record.attempt.findings)
+    report.data["lost_keys"] = [key._asdict() for pair in failures for key in list_lost_keys(*pair)]
     return report
+
+
+def _list_companions(result: CheckResult) -> list[Companion]:
+    companions = [
+        Companion(
+            result.patch_file,
+            "has the fixes that passed their trials. Put them into your manifests, or pass the file with --patch to "
+            "a check that has -f",
+        ),
+        Companion(result.evidence, "has the logs and the recording of the application that did not work"),
+        Companion(result.saved, "has all that the check observed. Pass it to argosy judge to judge it again"),
+    ]
+    return [each for each in companions if each.path]
 
 
 def _build_case(record: Record, public: ScenarioResult) -> Case:
     labelled = [(f"Run {number}", each) for number, each in enumerate(record.runs, 1)]
     trials = {id(each.attempt.run): each.attempt for each in record.trials if each.attempt}  # Findings may share one.
     labelled += [("Trial of a fix", each) for each in trials.values()]
-    runs = [Run(f"{label}: {each.text}", each.outcome, plot) for label, each in labelled if (plot := draw_run(each))]
+    runs = [Run(f"{label}: {each.text}", each.outcome, draw_run(each)) for label, each in labelled]
+    if len(runs) == 1 and runs[0].plot is None:  # It would only repeat the scenario's own text.
+        runs = []
     # The node or zone that the check chooses differs between runs.
     name = public.kind if record.planned.scenario.subject is Subject.PLACE else public.title
-    return Case(f"check.{public.kind}", name, public.title, public.goal, public.outcome, public.text, runs)
+    excused = list(map(describe_excused, public.excused))
+    return Case(f"check.{public.kind}", name, public.title, public.goal, public.outcome, public.text, runs, excused)
 
 
 def _list_gaps(result: CheckResult) -> list[str]:

@@ -16,14 +16,16 @@ from argosy._faults.check.judging.records import list_records
 from argosy._faults.check.logbook import Decision, Logbook, Obstacle, Reason, Run
 from argosy._faults.check.options import CheckOptions, Installation, Source, build_replay_command
 from argosy._faults.check.planning import Planned, parse_planned
-from argosy._faults.check.reporting.report import MAX_LINES
-from argosy._faults.check.result import CheckFinding, CheckResult, ScenarioResult
+from argosy._faults.check.reporting.report import MAX_LINES, Destinations, publish
+from argosy._faults.check.result import CheckFinding, CheckResult, Excused, ScenarioResult
 from argosy._faults.engine.causes.explain import find_causes
 from argosy._faults.engine.evidence import Cause, Edit, Evidence, Failure, Fix
 from argosy._faults.engine.learnt import Learnt
+from argosy._faults.report.plot import MAX_LANES, Mark, Plot
 from argosy._faults.report.text import format_json
-from tests.unit.argosy._faults.check.saved import load_shop, report
+from tests.unit.argosy._faults.check.saved import NO_HOOK, accepting, load_shop, report
 from tests.unit.argosy._faults.engine.builders import evidence
+from tests.unit.argosy._faults.engine.causes.jobs import lose_jobs
 
 
 @pytest.mark.parametrize(
@@ -83,6 +85,57 @@ def test_five_failing_workloads_fit_on_one_screen_with_the_faults_of_the_program
     assert len(lines) <= MAX_LINES and lines[1].endswith("Cause: it gave up"), lines
     assert "likewise deployment/b, deployment/c" in "".join(lines) and "Not covered: 3; 4; 5; 6" in "".join(lines)
     assert sum("preStop" in line and "tcpSocket" in line for line in lines) == 5
+
+
+@pytest.mark.parametrize(
+    ("kind", "patches", "condition"),
+    [
+        ("burst", [], ""),
+        ("burst", ["fix.yaml"], "only with the patch fix.yaml"),
+        ("rollout", [], "only with 1 accepted finding"),
+    ],
+)
+def test_each_verdict_says_what_it_depends_on(tmp_path: Path, kind: str, patches: list[str], condition: str) -> None:
+    result, _ = report(tmp_path, load_shop(kind, patches=patches), accepting(NO_HOOK))
+    page = Path(result.report).read_text()
+    verdicts = [
+        next(line for line in result.summary.splitlines() if line.startswith("PASSED: ")),
+        (tmp_path / "summary.md").read_text().splitlines()[0],
+        next(line for line in page.splitlines() if line.startswith("<h1>")),
+        "".join(
+            each.get("message")
+            for each in ElementTree.parse(tmp_path / "junit.xml").findall("*/testcase[@name='verdict']/*")
+        ),
+    ]
+    assert all(condition in each and ("only with" in each) == bool(condition) for each in verdicts), verdicts
+    assert f"--accept &#39;{NO_HOOK}" not in page
+
+
+def test_what_was_excused_is_listed_and_a_singleton_qualifies_the_pass(tmp_path: Path) -> None:
+    conclusion = conclude(load_shop("burst"), Policy())
+    conclusion.result.scenarios[0].excused = [Excused("singleton", "it restarts", "failed-request", 7, ["a-0"])]
+    result, _ = publish(conclusion, Destinations(f"{tmp_path}/a.html", summary=f"{tmp_path}/a.md"))
+    assert "only with the downtime of declared singletons" in result.summary
+    folded = (tmp_path / "a.md").read_text().partition("<details><summary>What did not count")[2]
+    assert "| singleton | failed request (7) | a-0 | it restarts |" in folded
+    assert "it restarts" in Path(result.report).read_text()
+
+
+def test_each_lost_key_is_listed_and_plotted(tmp_path: Path) -> None:
+    _, built = report(tmp_path, lose_jobs())
+    lost = json.loads(format_json(built))["lost_keys"]
+    assert [(each["key"], each["pod"]) for each in lost] == [("98", "api-0"), ("99", "api-0")]
+    (problem,) = built.problems
+    assert [row[1] for row in problem.table.rows[1:]] == ["98", "99"]
+    plot = problem.showings[0].plot
+    assert plot.list_legend() == [("acknowledged", "58 succeeded"), ("anomaly", "2 lost their keys")]
+    assert [each.text for each in plot.events] == ["main exits with code 137", "starts the container main"]
+
+
+def test_a_plot_keeps_the_lanes_with_anomalies_and_names_the_others() -> None:
+    marks = [Mark(1.0, 0.1, "acknowledged", f"api-{number:02}") for number in range(MAX_LANES)]
+    plot = Plot("Requests", {}, 10.0, [*marks, Mark(1.0, 0.1, "anomaly", "web")], [], [])
+    assert "web" in plot.lanes and plot.omitted == [marks[-1].pod]
 
 
 def test_a_longer_sleep_supersedes_a_shorter_one() -> None:

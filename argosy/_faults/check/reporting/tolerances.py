@@ -1,0 +1,35 @@
+"""Says what a verdict has let pass, so that nobody takes a pass with exceptions for one without. This is pure."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from argosy._diagnosis.why.rules.phrases import pluralize
+from argosy._faults.check.result import CheckResult, Excused
+from argosy._faults.report.model import Excuse
+
+SINGLETON: Final = "singleton"
+"""The name of the allowance for the workloads that the user has declared singletons."""
+
+
+def describe_condition(result: CheckResult, patches: Sequence[str]) -> str:
+    """Return what a verdict depends on, such as `only with the patch a.yaml and 1 accepted finding`, if anything."""
+    parts = []
+    if patches:
+        parts.append(f"the {'patch' if len(patches) == 1 else 'patches'} {', '.join(patches)}")
+    if result.verdict != "passed":
+        # Acceptances and singletons cannot have caused a failure, but a patch can.
+        return f"with {parts[0]}" if parts else ""
+    findings = (each for scenario in result.scenarios for each in scenario.findings)
+    if accepted := {name for each in findings if each.is_accepted for name in each.names or [each.id]}:
+        parts.append(pluralize(len(accepted), "accepted finding"))
+    if result.is_strict and result.risks:  # Other checks pass with their risks anyway.
+        parts.append(pluralize(len(result.risks), "accepted risk"))
+    if any(each.allowance == SINGLETON for scenario in result.scenarios for each in scenario.excused):
+        parts.append("the downtime of declared singletons")
+    return f"only with {' and '.join(parts)}" if parts else ""
+
+
+def describe_excused(excused: Excused) -> Excuse:
+    """Return the row of a table that says what an allowance has excused."""
+    harm = f"{excused.harm.replace('-', ' ')} ({excused.count:,})"
+    return Excuse(excused.allowance, harm, ", ".join(excused.pods) or "-", excused.reason)
