@@ -1,6 +1,7 @@
 """Test two properties over all options of a check: a replay is the parser's inverse, and no output has a secret."""
 
 import json
+import lzma
 import random
 import re
 import string
@@ -9,12 +10,14 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from argosy._faults.check.report import publish
 
 from argosy._diagnosis.recording import secret_values
 from argosy._diagnosis.recording.secret_values import SecretValue
+from argosy._faults.check.judging.acceptance import Policy
+from argosy._faults.check.judging.conclusion import conclude
+from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.options import BY_FLAG, build_replay_command
-from argosy._faults.check.result import CheckResult
+from argosy._faults.check.reporting.report import Destinations, publish
 from argosy._faults.report.console import Console
 from argosy.deploy.lifecycle.known_secrets import redact_output, redact_value
 from tests.unit.argosy.cli.faults.check_command import Command
@@ -114,6 +117,10 @@ def test_a_replay_through_a_shell_gives_the_same_options(command: Command, seed:
     assert options.installation or command.cluster == cluster
 
 
+def _read(path: Path) -> str:
+    return lzma.decompress(path.read_bytes()).decode() if path.suffix == ".xz" else path.read_text()
+
+
 def draw_secrets(rng: random.Random) -> tuple[list[str], list[str]]:
     """Return flags with a different marker in each place that may hold a secret, and those markers."""
     markers = []
@@ -138,13 +145,12 @@ def test_no_output_has_a_marker_and_the_replay_still_runs(
     options = command.parse(words)
     logged = f"a pod has logged {' and '.join(markers)}"
     replay = build_replay_command("argosy", options)
-    result = CheckResult(
-        " ".join(options.installation.locations), doubts=[logged], replay=replay, report="out/a.html"
-    )
+    logbook = Logbook(" ".join(options.installation.locations), doubts=[logged], replay=replay, report="out/a.html")
     Console().say(logged)
-    publish(result, [], (), console=Console(as_json=seed % 2 == 1), junit="out/a.xml", summary="out/a.md")
+    to = Destinations("out/a.html", "out/a.xml", "out/a.md")
+    publish(conclude(logbook, Policy()), to, Console(as_json=seed % 2 == 1))
     outputs = [*capsys.readouterr(), json.dumps(redact_value({logged: [logged]}))]
-    outputs += [each.read_text() for each in Path("out").iterdir()]
+    outputs += [_read(each) for each in Path("out").iterdir()]
     assert [each for each in markers if each in "".join(outputs)] == []
     assert f"\n{replay}\n" in Path("out/a.md").read_text()
     command.parse(run_in_shell(replay))
