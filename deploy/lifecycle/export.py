@@ -6,6 +6,7 @@ can hold Secrets. Symlinks are not followed, because a pod can write to its node
 
 import contextlib
 import gzip
+import itertools
 import json
 import os
 import platform
@@ -15,9 +16,10 @@ import stat
 import subprocess
 import zlib
 from collections.abc import Callable, Iterator, Mapping
-from typing import Final
+from typing import BinaryIO, Final
 
 from argosy._base.errors import UserError
+from argosy._base.logs.reading import POSSIBLE_LOSS_NOTICE
 from argosy._diagnosis.recording import private_files, redaction
 from argosy._diagnosis.recording.log_files import copy_redacted
 from argosy._diagnosis.recording.text_redaction import redact_text
@@ -85,37 +87,45 @@ def _copy(layout: Layout, source: str, folder: str, place: str) -> int:
     """
     copied = 0
     for above, _, names in os.walk(source):
-        for name in names:
-            if AUDIT_LOG_PATTERN.search(name) or name.endswith(".tmp"):  # A log that is being compressed.
-                continue
-            at = os.path.normpath(os.path.join(folder, place, os.path.relpath(above, source), name))
-            private_files.make_private_directories(os.path.normpath(folder), os.path.dirname(at))
-            load_secret_values(layout)
-            copied += _copy_file(os.path.join(above, name), at)
+        # A `.tmp` file is a log that is being compressed.
+        wanted = [name for name in names if not AUDIT_LOG_PATTERN.search(name) and not name.endswith(".tmp")]
+        # A log's files are opened together, because a rotation during the slow copy would rename one out of sight.
+        for _, rotations in itertools.groupby(sorted(wanted), lambda name: name.partition(".log")[0]):
+            with contextlib.ExitStack() as stack:
+                opened = {name: _open_log(os.path.join(above, name), stack) for name in rotations}
+                for name, log in opened.items():
+                    if log is not None:
+                        at = os.path.normpath(os.path.join(folder, place, os.path.relpath(above, source), name))
+                        private_files.make_private_directories(os.path.normpath(folder), os.path.dirname(at))
+                        load_secret_values(layout)
+                        _copy_file(*log, at)
+                        copied += 1
     return copied
 
 
-def _copy_file(source: str, target: str) -> bool:
-    """Copy and redact a log. Return False if it is not a regular file or was rotated away."""
+def _open_log(path: str, stack: contextlib.ExitStack) -> tuple[BinaryIO, int] | None:
+    """Return an open log and its size, or None if it is not a regular file or was rotated away."""
     try:
-        found = os.open(source, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
+        found = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
-        return False
-    with open(found, "rb") as reader:
-        if not stat.S_ISREG(os.fstat(found).st_mode):
-            return False
-        with open(target, "wb", opener=private_files.private_opener) as writer:
-            if not source.endswith(".gz"):
-                copy_redacted(reader, writer)
-                return True
-            # A damaged archive is copied as far as it can be read.
-            with (
-                contextlib.suppress(EOFError, zlib.error, gzip.BadGzipFile),
-                gzip.open(reader) as plain,
-                gzip.open(writer, "wb", compresslevel=1) as compressed,
-            ):
+        return None
+    reader, status = stack.enter_context(open(found, "rb")), os.fstat(found)  # noqa: SIM115  # the stack closes it
+    return (reader, status.st_size) if stat.S_ISREG(status.st_mode) else None
+
+
+def _copy_file(reader: BinaryIO, size_bytes: int, target: str) -> None:
+    """Copy and redact a log, which had this size when it was opened."""
+    with open(target, "wb", opener=private_files.private_opener) as writer:
+        if not target.endswith(".gz"):
+            copy_redacted(reader, writer)
+            if os.fstat(reader.fileno()).st_size < size_bytes:  # A rotation has emptied it.
+                writer.write(b"\n" + POSSIBLE_LOSS_NOTICE)
+            return
+        with gzip.open(reader) as plain, gzip.open(writer, "wb", compresslevel=1) as compressed:
+            try:
                 copy_redacted(plain, compressed)
-    return True
+            except EOFError, zlib.error, gzip.BadGzipFile:
+                compressed.write(b"\n[the rest of this log is missing, because its archive is damaged]\n")
 
 
 def write_file(path: str, text: str) -> None:

@@ -67,8 +67,10 @@ def _select_lines(query: LogQuery, paths: list[str], root: str) -> Iterator[byte
 def _read_timed_lines(path: str, root: str) -> Iterator[_Line]:
     """Yield a log's lines, from its oldest rotated file on. A line without a time has that of the line before."""
     time_s = 0.0
-    for file in _open_existing([*(f"{path}.{age}" for age in range(KEPT_FILES, 0, -1)), path], root):
-        with file:
+    names = [*(f"{path}.{age}" for age in range(KEPT_FILES, 0, -1)), path]
+    with contextlib.ExitStack() as stack:
+        # All are opened first, because a rotation renumbers them, and a slow reader would skip one.
+        for file in [stack.enter_context(each) for each in _open_existing(names, root)]:
             for text in _split_lines(file):
                 if found := _TIME.match(text):
                     with contextlib.suppress(ValueError):

@@ -8,10 +8,10 @@ import logging
 import os
 
 from argosy._base.errors import is_disk_full
-from argosy._base.files.log_rotation import shift_rotated_logs
+from argosy._base.files.log_rotation import MAX_ROTATED_LOGS, shift_rotated_logs
 
 MAX_FILE_BYTES = 10 << 20
-KEPT_FILES = 3
+KEPT_FILES = MAX_ROTATED_LOGS
 
 
 class RotatingLogHandler(logging.Handler):

@@ -11,6 +11,7 @@ A reader that lags therefore samples the newest file, and the cursor notices a s
 import re
 from typing import Final, NamedTuple
 
+from argosy._base.logs.reading import POSSIBLE_LOSS_NOTICE
 from argosy._kube.objects import times
 from argosy._sdk.pod_logs.lines import LOSS_NOTICE, LineSplitter
 
@@ -152,7 +153,7 @@ class LogCursor:
         entries = []
         for line in lines:
             found = _TIMESTAMP.match(line) if self._is_line_start else None
-            if not found and self._is_line_start and line == LOSS_NOTICE:
+            if not found and self._is_line_start and line in (LOSS_NOTICE, POSSIBLE_LOSS_NOTICE):
                 if not self._repeats_left:  # Otherwise seeking shows whether the lines had been delivered.
                     entries += self._mark_gap()
                 continue

@@ -1,9 +1,11 @@
 """`argosy logs COMPONENT`: prints the logs of a cluster's processes, by Argosy's or Kubernetes' name for them."""
 
+import contextlib
 import os
 import re
-import subprocess
 import sys
+import threading
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -26,6 +28,7 @@ PROCESS_BY_UPSTREAM_NAME: Final = {
 _API_ONLY: Final = "control-plane"
 """The single process of an API-only cluster, which runs the components in `_IN_API_ONLY`."""
 _IN_API_ONLY: Final = ("etcd", "apiserver", "controllers", "scheduler")
+_FOLLOW_POLL_S: Final = 0.25
 _NUMBER: Final = re.compile(r"-\d+$")
 
 
@@ -65,14 +68,43 @@ def logs(
     if not there:
         names = ", ".join(_processes(folder))
         raise FileNotFoundError(f"{component} has no log in {folder}; available logs: {names or 'none'}")
-    count = "+1" if lines < 0 else str(lines)
-    headers = "-v" if len(processes) > 1 else "-q"
-    shown = [str(path) for path in there if follow or path.stat().st_size] or [str(there[0])]
-    line = ["tail", headers, "-n", count, *(["-F"] if follow else []), *shown]
-    sys.stdout.flush()
-    if follow:
-        os.execvp(line[0], line)  # noqa: S606  # becomes tail
-    subprocess.run(line, check=False)
+    shown = [path for path in there if follow or path.stat().st_size or Path(f"{path}.1").exists()] or there[:1]
+    try:
+        for data in read_logs(shown, lines, has_headers=len(processes) > 1, follow=follow):
+            sys.stdout.buffer.write(data)
+            sys.stdout.buffer.flush()
+    except BrokenPipeError:
+        # A reader such as `head` has had enough. Python would report the same error again when it exits.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+
+
+def read_logs(paths: Sequence[Path], lines: int, *, has_headers: bool, follow: bool) -> Iterator[bytes]:
+    """Yield the last lines of each log, or all that are kept if `lines` is negative, in the format of `tail`."""
+    from argosy._base.logs.reading import LogReader
+
+    last: Path | None = None
+
+    def switch_to(path: Path) -> bytes:
+        nonlocal last
+        before, last = last, path
+        if not has_headers or before == path:
+            return b""
+        return (b"\n" if before else b"") + b"==> " + os.fsencode(path) + b" <==\n"
+
+    with contextlib.ExitStack() as stack:
+        readers = {path: stack.enter_context(contextlib.closing(LogReader(str(path)))) for path in paths}
+        for path, reader in readers.items():
+            if lines < 0:
+                reader.seek_oldest()
+            else:
+                reader.seek_tail(lines)
+            yield switch_to(path)
+            yield from iter(reader.read, b"")
+        while follow:
+            found = [(path, data) for path, reader in readers.items() if (data := reader.read())]
+            yield from (switch_to(path) + data for path, data in found)
+            if not found:
+                threading.Event().wait(_FOLLOW_POLL_S)
 
 
 def find_matching_processes(component: str, directory: Path) -> list[str]:

@@ -5,16 +5,19 @@ changes nothing.
 """
 
 import asyncio
+import io
 import os
 import re
+import threading
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import BinaryIO, Final
+from typing import Final
 from urllib.parse import parse_qsl
 
 from argosy._base import component_pods
 from argosy._base.host import Clock
+from argosy._base.logs.reading import POSSIBLE_LOSS_NOTICE, LogReader
 from argosy._kube.objects import errors
 from argosy._kube.objects.times import parse_rfc3339
 from argosy._kube.objects.types import JsonObject
@@ -64,10 +67,11 @@ class LogFile:
     """An open log file that is read like a kubelet's response. Raises OSError if the file cannot be opened."""
 
     def __init__(self, path: str, options: dict[str, str], since_s: float) -> None:
-        self._path = path
         self._options = options
         self._since_s = since_s
-        self._file: BinaryIO = open(path, "rb")  # noqa: SIM115  # closed by `close`
+        self._reader = LogReader(path)
+        self._reading = threading.Lock()
+        """A cancelled request's thread may still be reading when the file is closed."""
         self._line_s = 0.0
         """The time of the last line that had one."""
 
@@ -76,29 +80,30 @@ class LogFile:
         tail = int(self._options["tailLines"]) if "tailLines" in self._options else None
         left_bytes = int(self._options["limitBytes"]) if "limitBytes" in self._options else None
         while left_bytes != 0:
-            if data := (await asyncio.to_thread(self._read, tail))[:left_bytes]:
+            data, tail = await asyncio.to_thread(self._read, tail), None
+            if data is not None:
+                data = data[:left_bytes]
                 left_bytes = None if left_bytes is None else left_bytes - len(data)
                 for start in range(0, len(data), CHUNK_BYTES):
                     yield data[start : start + CHUNK_BYTES]
-            if "follow" not in self._options:
+            elif "follow" in self._options:
+                await asyncio.sleep(FOLLOW_POLL_S)
+            else:
                 return
-            tail = None
-            await asyncio.sleep(FOLLOW_POLL_S)
 
     def close(self) -> None:
-        self._file.close()
+        with self._reading:
+            self._reader.close()
 
-    def _read(self, tail: int | None) -> bytes:
-        """Return the last `tail` unread lines, or all. Then switch to the new file if the log has been rotated."""
-        try:
-            is_rotated = os.stat(self._path).st_ino != os.fstat(self._file.fileno()).st_ino
-        except FileNotFoundError:
-            is_rotated = False  # The new file is created by the next line.
-        lines = self._file.readlines()
-        if is_rotated:
-            self._file.close()
-            self._file = open(self._path, "rb")  # noqa: SIM115  # closed by `close`
-        return b"".join(self._select(lines if tail is None else lines[max(0, len(lines) - tail) :]))
+    def _read(self, tail: int | None) -> bytes | None:
+        """Return the selected ones of the next lines, or of the last `tail`, or None if nothing is unread."""
+        with self._reading:
+            if tail is not None:
+                self._reader.seek_tail(tail)
+            data = self._reader.read()
+        if data.lstrip(b"\n") == POSSIBLE_LOSS_NOTICE:  # The SDK recognizes it by its lack of a timestamp.
+            return data
+        return b"".join(self._select(io.BytesIO(data).readlines())) if data else None
 
     def _select(self, lines: list[bytes]) -> Iterator[bytes]:
         """Yield the lines that are recent enough, with their time in front if `timestamps` is set."""

@@ -77,14 +77,12 @@ def test_help_rejects_an_unknown_command(line: str) -> None:
         ("node-1", ["node-1"]),
     ],
 )
-def test_logs_accepts_upstream_names(
-    component: str, processes: list[str], logs: Path, capfd: pytest.CaptureFixture[str]
-) -> None:
+def test_logs_accepts_upstream_names(component: str, processes: list[str], logs: Path) -> None:
     write_logs(logs, *PROCESSES)
-    assert argosy(f"logs {component}").exit_code == 0
+    done = argosy(f"logs {component}")
     headers = [f"==> {logs}/{process}.log <==\n" if len(processes) > 1 else "" for process in processes]
     expected = [f"{header}from {process}\n" for header, process in zip(headers, processes, strict=True)]
-    assert capfd.readouterr().out == "\n".join(expected)
+    assert (done.exit_code, done.stdout) == (0, "\n".join(expected))
 
 
 @pytest.mark.parametrize("component", ["node-3/kubelet", "etcd-7", "node-1/etcd", "*"])
@@ -93,8 +91,7 @@ def test_logs_rejects_a_name_that_matches_no_process(component: str, logs: Path)
     assert f"{component} has no log" in str(argosy(f"logs {component}").exception)
 
 
-def test_logs_of_an_api_only_cluster_come_from_its_one_process(logs: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_logs_of_an_api_only_cluster_come_from_its_one_process(logs: Path) -> None:
     write_logs(logs, PROCESS_NAME)
-    assert argosy("logs kube-apiserver").exit_code == 0
-    assert capfd.readouterr().out == f"from {PROCESS_NAME}\n"
+    assert argosy("logs kube-apiserver").stdout == f"from {PROCESS_NAME}\n"
     assert "kubelet has no log" in str(argosy("logs kubelet").exception)

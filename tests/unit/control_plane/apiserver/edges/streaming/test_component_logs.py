@@ -8,8 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from argosy._base.component_pods import MACHINE_ANNOTATION, PROCESS_ANNOTATION
+from argosy._base.files.log_rotation import shift_rotated_logs
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.times import rfc3339
+from argosy._sdk.pod_logs.cursor import GAP, LogCursor
 from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs, LogFile
 from tests.support.scene import real_time, scene
 
@@ -65,3 +67,17 @@ async def test_follow_continues_in_the_next_file(*, tmp_path: Path) -> None:
 def test_log_that_is_not_here_is_an_error(tmp_path: Path, process: str, machine: str, message: str) -> None:
     with pytest.raises(ApiError, match=message):
         open_log(tmp_path, process=process, machine=machine)
+
+
+@scene(real_time)
+async def test_a_slow_reader_gets_a_notice_that_the_sdk_takes_for_a_gap(*, tmp_path: Path) -> None:
+    path, cursor = tmp_path / "dns-1.log", LogCursor()
+    with contextlib.closing(open_log(tmp_path, "follow=true&timestamps=true")) as log:
+        chunks = log.body()
+        cursor.feed(await anext(chunks))
+        for number in range(5):
+            shift_rotated_logs(str(path), 3)
+            path.rename(f"{path}.1")
+            path.write_text(f"{number}\n")
+        entries = [entry for _ in range(5) for entry in cursor.feed(await anext(chunks))]
+    assert entries[0] is GAP and [each.data.split()[1] for each in entries[1:]] == [b"1", b"2", b"3", b"4"]
