@@ -56,6 +56,7 @@ async def carry_out(root: str, plan: Plan) -> None:
             for batch in itertools.batched(paths, MAX_FILES_PER_COMMAND, strict=False):
                 await _copy(batch, staged[directory])
         await asyncio.to_thread(open_files.sync_file_system, root)
+        _check_places(root, plan)
         for target, source in plan.copies.items():
             place = root + target
             with contextlib.suppress(FileNotFoundError, NotADirectoryError):
@@ -65,6 +66,16 @@ async def carry_out(root: str, plan: Plan) -> None:
         for staging in staged.values():
             shutil.rmtree(staging, ignore_errors=True)
     await asyncio.to_thread(open_files.sync_file_system, root)
+
+
+def _check_places(root: str, plan: Plan) -> None:
+    """Raise CopyError if a copy would replace what was written since the plan, as by a pod with a volume above."""
+    for target in plan.copies:
+        with contextlib.suppress(FileNotFoundError):
+            own = os.lstat(root + target)
+            is_empty = not os.listdir(root + target) if stat.S_ISDIR(own.st_mode) else not own.st_size
+            if target not in plan.placeholders or not is_empty:
+                raise CopyError(f"something on the node wrote {target} while the host's was being copied")
 
 
 def _ensure_directory(path: str, model: os.stat_result) -> None:

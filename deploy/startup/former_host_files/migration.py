@@ -7,6 +7,7 @@ from typing import Final
 
 from argosy._base.errors import describe_error
 from argosy._base.files import atomic_file
+from argosy._base.files.paths import is_within
 from argosy._kube.scheduling import uncopied_volumes
 from argosy._kube.scheduling.uncopied_volumes import Record, State, Volume
 from argosy._sdk.client import Client
@@ -53,7 +54,11 @@ async def migrate_volumes(
     layout: Layout, node: str, record: Record, read_view: Callable[[], view.FormerView], progress: Reporter
 ) -> None:
     """Copy the files of a node's unsettled volumes, first those that were in use. Raises OSError."""
-    for path, volume in sorted((record.volumes or {}).items(), key=lambda item: (not item[1].is_in_use, item[0])):
+    listed = record.volumes or {}
+    in_use = [path for path, volume in listed.items() if volume.is_in_use]
+    # Inner volumes come first. Settling a volume gives up on all below it, even if only a part was copied by hand.
+    for path in sorted(listed, key=lambda path: (not is_within(path, in_use), -path.count("/"), path)):
+        volume = listed[path]
         if volume.state is State.SETTLED:
             continue
         try:
@@ -90,7 +95,14 @@ async def _copy_volume(
     record, plan = former.record, await asyncio.to_thread(make_plan, former, path, volume)
     copying.remove_staged(former.root, plan)
     if record.has_run_without and plan.has_manual_copies and volume.state is State.PENDING:
-        return plan.top  # Whatever is missing now, a pod has deleted since.
+        # A pod may have deleted whatever is missing now, but the copy may also have been a partial one.
+        if plan.copies:
+            progress.say(
+                f"Warning: {path} on {node} is left as it is, because files were copied into it by hand. It lacks "
+                f"the host's {_format_files(list(plan.copies))}. To add those, use `argosy node cp`.",
+                is_problem=True,
+            )
+        return plan.top
     if plan.copies or plan.directories:
         copying.check_space(former.root, plan)
         volume.state, volume.problem = State.COPYING, ""
@@ -98,14 +110,17 @@ async def _copy_volume(
         with progress.step(f"{node} has a copy of the host's {path}", to=f"copy the host's {path} to {node}"):
             await copying.carry_out(former.root, plan)
     if record.has_run_without and plan.conflicts:
-        more = " and others" if plan.conflicts[MAX_NAMED_FILES:] else ""
         progress.say(
             f"Warning: under Argosy 0.9.0, pods on {node} ran without the host's files in {path}. The node keeps its "
-            f"own {', '.join(plan.conflicts[:MAX_NAMED_FILES])}{more}. To use the host's instead, stop those pods "
+            f"own {_format_files(plan.conflicts)}. To use the host's instead, stop those pods "
             "and copy the files with `argosy node cp`.",
             is_problem=True,
         )
     return plan.top
+
+
+def _format_files(paths: Sequence[str]) -> str:
+    return ", ".join(paths[:MAX_NAMED_FILES]) + (" and others" if paths[MAX_NAMED_FILES:] else "")
 
 
 def _settle(record: Record, volume: Volume, top: str) -> None:

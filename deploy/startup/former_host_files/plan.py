@@ -30,6 +30,8 @@ class Plan:
     """The directories to create empty, or to give the host's owner and mode, parents first."""
     copies: dict[str, str] = field(default_factory=dict)
     """The files, symlinks and whole directories to copy."""
+    placeholders: set[str] = field(default_factory=set)
+    """The empty files and directories that copies replace. Nothing else may be replaced."""
     size_bytes: int = 0
     merged: list[str] = field(default_factory=list)
     """The directories that the node has already, and that may receive copies."""
@@ -98,6 +100,8 @@ def _compare_trees(view: FormerView, plan: Plan, top_source: str) -> None:
         if own is None or _is_placeholder(view, plan, target, own, found):
             if (size_bytes := _measure_if_whole(view, source)) is not None:
                 plan.copies[target] = source
+                if own is not None:
+                    plan.placeholders.add(target)
                 plan.size_bytes += size_bytes
                 continue
             plan.directories[target] = source

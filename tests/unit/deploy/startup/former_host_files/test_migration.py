@@ -196,6 +196,26 @@ def test_a_volume_that_was_copied_by_hand_is_left_alone(machine: Machine) -> Non
     machine.boot_with_0_9()
     machine.start("data")
     assert read(machine.own) == {"data__kept": "1"} and machine.read_record() is None
+    assert f"It lacks the host's {machine.host}/data/deleted." in machine.said[0]
+
+
+def test_a_volume_gets_its_files_although_one_beside_it_was_copied_by_hand(machine: Machine) -> None:
+    write(machine.host, data__a__file="1", data__b__file="2")
+    shutil.copytree(machine.host / "data/a", machine.own / "data/a")
+    machine.boot_with_0_9()
+    machine.start("data", "data/b")
+    assert read(machine.own) == read(machine.host)
+
+
+def test_a_file_that_is_written_during_the_copy_stays(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+    write(machine.host, data__a="host", data__b="host")
+    (machine.own / "data").mkdir()
+    with monkeypatch.context() as patch:
+        patch.setattr(copying.open_files, "sync_file_system", lambda _: write(machine.own, data__b="node"))
+        machine.start("data")
+    assert "while the host's was being copied" in machine.describe_wait("data")
+    machine.start()
+    assert read(machine.own) == {"data__a": "host", "data__b": "node"}
 
 
 def test_a_new_node_never_gets_a_record(machine: Machine) -> None:
