@@ -91,18 +91,35 @@ def reserve_port(config: ClusterConfig, layout: Layout, requested: int, default:
     from argosy.deploy.machine import preflight
 
     with locks.hold_file_lock(layout.allocation_lock_file):
-        ports = set()
-        for name in cluster.list_clusters():
-            with contextlib.suppress(ConfigError, ValueError):
-                found = cluster.load_config(Layout(name))
-                if found is not None and found.has_control_plane and name != layout.name:
-                    ports.add(found.port)
+        ports = _list_other_api_ports(layout)
         config = published_ports.allocate_lan_and_ports(
             replace(config, port=preflight.choose_port(requested, default, ports))
         )
         preflight.check_file_system(config)
         cluster.save_config(config, layout)
     return config
+
+
+def move_port(config: ClusterConfig, layout: Layout) -> ClusterConfig:
+    """Give a cluster that does not run the next free API port, and save it. Raises PreflightError."""
+    from argosy.deploy.lifecycle.host_access import published_ports
+    from argosy.deploy.machine import preflight
+
+    with locks.hold_file_lock(layout.allocation_lock_file):
+        ports = _list_other_api_ports(layout) | {each.port for each in published_ports.list_published(config)}
+        config = replace(config, port=preflight.choose_port(0, config.port + 1, ports))
+        cluster.save_config(config, layout)
+    return config
+
+
+def _list_other_api_ports(layout: Layout) -> set[int]:
+    ports = set()
+    for name in cluster.list_clusters():
+        with contextlib.suppress(ConfigError, ValueError):
+            found = cluster.load_config(Layout(name))
+            if found is not None and found.has_control_plane and name != layout.name:
+                ports.add(found.port)
+    return ports
 
 
 def is_running(layout: Layout) -> bool:

@@ -5,7 +5,7 @@ import os
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.startup import creation, processes
+from argosy.deploy.startup import chosen_port, creation, processes
 from argosy.deploy.startup.plan import Plan
 from argosy.deploy.startup.reporter import Reporter
 
@@ -39,7 +39,9 @@ def _start(layout: Layout, plan: Plan, progress: Reporter) -> ClusterConfig:
         with progress.step("certificates and configuration", to="write the cluster's files"):
             if plan.creation is not None:
                 config = creation.save_new_cluster(layout, config, plan.creation, progress.note)
-            starting.prepare(config)
+            config = chosen_port.start_on_free_port(
+                layout, config, starting.prepare, progress.note, may_move=plan.may_move_port
+            )
             notes = user_kubeconfigs.add_cluster_context(os.environ, layout, f"https://127.0.0.1:{config.port}")
         for note in notes:
             progress.say(note)

@@ -34,6 +34,13 @@ class Plan:
     closing_notes: tuple[str, ...] = ()
     file_settings: Sequence[str] | None = None
     """The names of the configuration file's settings, or None without a file."""
+    is_copy_on_any_port: bool = False
+    """Whether this is the first start of a template's copy for which the user has named no port."""
+
+    @property
+    def may_move_port(self) -> bool:
+        """Whether Argosy has just chosen the API port, so that another would do as well."""
+        return self.is_copy_on_any_port or (self.creation is not None and not self.creation.port)
 
 
 def make_plan(request: Request, existing: ClusterConfig | None, note: Note, *, uplink: bool = False) -> Plan:

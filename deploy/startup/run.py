@@ -12,7 +12,7 @@ from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.spec import cluster, restore_marker
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.startup import api_only, creation, manifests, processes, removals, repairs, resume
+from argosy.deploy.startup import api_only, chosen_port, creation, manifests, processes, removals, repairs, resume
 from argosy.deploy.startup.options import UpOptions
 from argosy.deploy.startup.plan import Plan, is_api_only, make_plan
 from argosy.deploy.startup.reporter import Reporter
@@ -30,7 +30,13 @@ class Started:
     """Whether it is an API-only cluster that already ran."""
 
 
-def start_cluster(options: UpOptions, progress: Reporter, prestarted: PrestartedSupervisor | None) -> Started:
+def start_cluster(
+    options: UpOptions,
+    progress: Reporter,
+    prestarted: PrestartedSupervisor | None,
+    *,
+    is_copy_on_any_port: bool = False,
+) -> Started:
     """Create a cluster or start what does not run of it, and wait until it is ready."""
     request = read_request(options)
     layout = Layout(request.options.name)
@@ -38,7 +44,7 @@ def start_cluster(options: UpOptions, progress: Reporter, prestarted: Prestarted
     known = cluster.load_config(layout)
     restore_marker.clear_interrupted_restore(layout)
     if is_api_only(request.options, known):
-        return _start_api_only(layout, request, progress)
+        return _start_api_only(layout, request, progress, is_copy_on_any_port=is_copy_on_any_port)
     if request.options.in_memory:
         raise ValueError("--in-memory requires --api-only: a cluster with nodes is stored on disk")
     require_linux("a cluster with nodes", "add --api-only, or use a Linux VM or container")
@@ -47,18 +53,25 @@ def start_cluster(options: UpOptions, progress: Reporter, prestarted: Prestarted
         existing = cluster.load_config(layout)
         _check_machine(existing, uplink=uplink)
         plan = _record(layout, make_plan(request, existing, progress.note, uplink=uplink), change, progress)
-        _start_with_nodes(layout, plan, progress, prestarted)
+        unused = iter([prestarted])  # That process can become only one supervisor.
+
+        def start(config: ClusterConfig) -> None:
+            _start_with_nodes(layout, replace(plan, config=config), progress, next(unused, None))
+
+        may_move = plan.may_move_port or is_copy_on_any_port
+        config = chosen_port.start_on_free_port(layout, plan.config, start, progress.note, may_move=may_move)
         _record_file_settings(layout, plan)
     resume.rerun_interrupted_commands(layout, progress)
     for text in plan.closing_notes:
         progress.note(text)
-    return Started(plan.config)
+    return Started(config)
 
 
-def _start_api_only(layout: Layout, request: Request, progress: Reporter) -> Started:
+def _start_api_only(layout: Layout, request: Request, progress: Reporter, *, is_copy_on_any_port: bool) -> Started:
     with transitions.begin_change(layout, (*unfinished.START_COMMANDS, "upgrade")) as change:
         is_resumed = bool(unfinished.list_unfinished(layout, unfinished.START_COMMANDS))
         plan = make_plan(request, cluster.load_config(layout), progress.note)
+        plan = replace(plan, is_copy_on_any_port=is_copy_on_any_port)
         if plan.creation is not None:
             cleanup.remove_leftovers(layout, progress.step)
         steps = resume.record_start(layout, change, "up", plan.steps)

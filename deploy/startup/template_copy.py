@@ -44,7 +44,7 @@ def start_copy(
         progress.say(f"Published ports (they may differ from the original's): -p {ports}.")
     begun_s, saved = RealClock().now(), template.description.workloads
     with restore_marker.hold_restore_lock(layout):
-        started = run.start_cluster(UpOptions(name), progress, prestarted)
+        started = run.start_cluster(UpOptions(name), progress, prestarted, is_copy_on_any_port=not options.port)
         config = require_config(layout)
         # `up` only warns about a loaded image that a node lacks.
         image_loading.sync_outdated_nodes(layout, config)
