@@ -151,7 +151,7 @@ def explain_missing(snapshot: Snapshot, kind: str, namespace: str, name: str) ->
     if events := deleted.list_last_events(snapshot, kind, namespace, name):
         evidence = "it was deleted, and only its events remain"
         if kind == "Job":
-            next_step = "to diagnose its pods, run it again and keep it, as `jobs.run` does with keep=True", ""
+            next_step = "if `jobs.run` ran it, pass its error to Python's `why`, or run it with keep=True", ""
     finding = Finding(FindingReason.MISSING, requested, "it does not exist", (evidence,), *next_step)
     return Explanation(requested, namespace, False, finding.cause, (finding,), _format_events(snapshot, events))
 

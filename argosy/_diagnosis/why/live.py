@@ -21,7 +21,7 @@ from argosy._base.well_known import AUTOSCALER_PROBLEMS_ANNOTATION
 from argosy._diagnosis import outbound_refusals
 from argosy._diagnosis.pod_facts import PodFacts, fetch_pod_facts
 from argosy._diagnosis.secret_traits import extract_traits
-from argosy._diagnosis.why import diagnosis
+from argosy._diagnosis.why import diagnosis, last_state
 from argosy._diagnosis.why.explanation import Explanation
 from argosy._diagnosis.why.readers import ApiReader
 from argosy._diagnosis.why.rules.any_kind.needless_writes import needs_earlier_version
@@ -43,6 +43,7 @@ from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk import discovery
+from argosy._sdk.jobs.results import JobFailed
 
 if TYPE_CHECKING:
     from argosy._sdk.client import Client
@@ -67,7 +68,7 @@ _ONLY_METADATA: Final = (*_WITH_DATA, "ControllerRevision", "Endpoints", "Role",
 
 async def why(
     client: Client,
-    obj: JsonObject,
+    obj: JsonObject | JobFailed,
     *,
     timeout_s: float = TIMEOUT_S,
     cluster: str = well_known.DEFAULT_CLUSTER_NAME,
@@ -77,8 +78,12 @@ async def why(
 ) -> Explanation:
     """Explain the current state of `obj`, which needs only `apiVersion`, `kind`, a name and a namespace.
 
-    A missing object is reported as a finding. `cluster`, `context` and `kubeconfig` go into suggested commands.
+    A missing object is reported as a finding. If it is a failed Job or an unhealthy pod, and `obj` has its UID and
+    status, that last state is explained. Pass a `JobFailed` to explain its Job together with the pods and the log.
+    `cluster`, `context` and `kubeconfig` go into suggested commands.
     """
+    last = last_state.read_last_state(obj)
+    obj = last.subject
     kind, namespace, name = object_kind(obj), meta.namespace(obj), meta.name(obj)
 
     def diagnose(snapshot: Snapshot) -> Explanation:
@@ -91,6 +96,9 @@ async def why(
 
     fetcher = _SnapshotFetcher(client, timeout_s, clock, cluster, context, kubeconfig)
     explanation = await fetcher.run(diagnose)
+    if last.is_all_that_remains(fetcher.snapshot()):
+        fetcher.add(last.objects, last.logs)
+        explanation = last.mark_as_past(await fetcher.run(diagnose)) or explanation
     return replace(explanation, is_healthy=explanation.is_healthy and not fetcher.gaps, gaps=fetcher.gap_lines())
 
 
@@ -175,10 +183,15 @@ class _SnapshotFetcher:
         gaps = self.gap_lines()
         return [Explanation(whole, "", False, "the results may be incomplete", gaps=gaps)] if gaps else []
 
+    def add(self, objects: Iterable[JsonObject], logs: dict[LogKey, list[str]]) -> None:
+        """Add what the cluster no longer has."""
+        self._objects |= {(object_kind(each), meta.key(each)): each for each in objects}
+        self._logs |= logs
+
     async def run[T](self, diagnose: Callable[[Snapshot], T]) -> T:
         try:
             async with asyncio.timeout_at(self._end_s):
-                self._served = await discovery.discover_all_versions(self._client)
+                self._served = self._served or await discovery.discover_all_versions(self._client)
                 for each in reversed(discovery.keep_preferred_versions(self._served).resources):
                     self._resources[qualified_kind(each.api_version, each.kind)] = each
         except (ApiError, TimeoutError) as error:

@@ -7,6 +7,9 @@ from types import SimpleNamespace
 
 from argosy._diagnosis.why import live
 from argosy._kube.objects import errors, meta, selectors
+from argosy._sdk.jobs import failures
+from argosy._sdk.jobs.results import JobResult
+from argosy._sdk.pod_logs.lines import LogLine
 from argosy._sdk.results import ObjectList
 from argosy.control_plane.autoscaler.nodes.status import ScanReport, StatusRenderer
 from tests.support.scene import scene, virtual_time
@@ -21,6 +24,7 @@ from tests.unit.argosy._diagnosis.why.objects import (
     node,
     pod,
     running_status,
+    terminated_state,
     waiting_status,
 )
 
@@ -35,6 +39,7 @@ KINDS = (
     "NetworkPolicy",
     "Service",
     "ConfigMap",
+    "Job",
 )
 
 
@@ -257,3 +262,24 @@ async def test_facts_that_are_lacking_are_named_but_cost_no_verdict() -> None:
     assert "is unknown: permission denied" not in str(told := await live.why(api, pod())) and told.is_healthy
     told = await live.why(FakeClient([crashing, node()], {"NetworkPolicy": forbidden}), crashing)
     assert not told.gaps
+
+
+@scene(virtual_time)
+async def test_a_job_that_its_run_has_deleted_is_explained_from_the_error() -> None:
+    spec = {"selector": {"matchLabels": {"app": "web"}}, "template": {"spec": {"containers": [{"name": "app"}]}}}
+    status = {"conditions": [condition("Failed", reason="BackoffLimitExceeded")]}
+    job = build_object("Job", "load", spec=spec, status=status)
+    state, never = {"state": terminated_state(3)}, {"restartPolicy": "Never"}
+    failed = pod("load-1", state, owner=job, spec=never, status={"phase": "Failed"})
+    result = JobResult(job, [failed], [LogLine("load-1", "app", 0, "", "no such table")], [])
+    error = failures.build_error(failures.Failure("BackoffLimitExceeded", "has failed"), failures.Cause(), result)
+    api = FakeClient([node(), SHOP])
+    told = await live.why(api, error)
+    assert "no longer exists" in told.summary and "code 3" in str(told) and "| no such table" in str(told)
+    assert not any("load" in each.command for each in told.findings)
+    assert "it has given up: BackoffLimitExceeded" in str(await live.why(api, job))
+    assert "code 3" in str(await live.why(api, failed))
+    for unknown in (meta.outline(job), pod()):  # One has no status, and the other was healthy.
+        assert (await live.why(api, unknown)).summary == "it does not exist"
+    api.objects.append(build_object("Job", "load", spec=spec, metadata={"uid": "later"}))
+    assert await live.why(api, error) == told
