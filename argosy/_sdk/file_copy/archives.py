@@ -6,6 +6,7 @@ destination.
 """
 
 import contextlib
+import errno
 import io
 import os
 import shutil
@@ -21,6 +22,7 @@ from argosy._kube.objects import errors
 
 CHUNK_BYTES: Final = 512 << 10
 MAX_HEADER_BYTES: Final = 1 << 20
+MAX_NAME_CHARS: Final = 4096
 MAX_SKIPPED: Final = 1000
 END: Final = bytes(2 * BLOCKSIZE)
 _EXTENSION_TYPES: Final = (tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK, tarfile.XHDTYPE, tarfile.XGLTYPE)
@@ -122,6 +124,8 @@ class Unpacker:
         self._has_ended = True
 
     def _extract(self, member: TarInfo) -> _Parser[None]:
+        if len(member.name) > MAX_NAME_CHARS:
+            raise ValueError(f"a name has {len(member.name)} characters")
         target = _find_target(member.name, self._name, self._root)
         if member.size < 0:
             raise ValueError(f"{member.name} has a negative size")
@@ -130,17 +134,24 @@ class Unpacker:
         elif member.islnk():  # It becomes a copy of an entry of this archive, and never of another local file.
             if member.linkname not in self._files:
                 raise ValueError(f"{member.name} is a hard link to no earlier file")
-            with open(self._files[member.linkname], "rb") as original, _create(target, member.mode) as file:
+            with open(self._files[member.linkname], "rb") as original, self._create(target, member.mode) as file:
                 shutil.copyfileobj(original, file)
         elif member.isreg() and member.type != tarfile.GNUTYPE_SPARSE:
-            with _create(target, member.mode) as file:
+            with self._create(target, member.mode) as file:
                 yield from self._pass_on(member.size, file.write)
-            self._files[member.name] = target
+            if target != self._root:  # That can be a device, which a hard link must not read.
+                self._files[member.name] = target
             yield from self._pass_on(-member.size % BLOCKSIZE, len)
         else:
             if len(self.skipped) < MAX_SKIPPED:
                 self.skipped.append(member.name)
             yield from self._pass_on(member.size + -member.size % BLOCKSIZE, len)
+
+    def _create(self, target: Path, mode: int) -> contextlib.AbstractContextManager[IO[bytes]]:
+        # A device such as /dev/null must not be replaced. Only the caller may choose one, and not the archive.
+        if target == self._root and target.exists() and not target.is_file():
+            return open(target, "wb")
+        return _replace(target, mode)
 
     def _read(self, size_bytes: int) -> _Parser[bytes]:
         data = bytearray()
@@ -160,13 +171,15 @@ def _parse_extension(kind: bytes, body: bytes) -> dict[str, str]:
     """Return the fields that a GNU or pax header replaces in the next entry."""
     if kind in (tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK):
         return {"path" if kind == tarfile.GNUTYPE_LONGNAME else "linkpath": os.fsdecode(body.rstrip(b"\0"))}
-    fields = {}
-    while body and kind == tarfile.XHDTYPE:  # A record is `LENGTH KEY=VALUE\n`.
-        digits = body[: body.index(b" ")]
+    fields, start = {}, 0
+    while start < len(body) and kind == tarfile.XHDTYPE:  # A record is `LENGTH KEY=VALUE\n`.
+        digits = body[start : body.index(b" ", start)]
         if (length := int(digits)) <= len(digits):
             raise ValueError("a pax record is too short")
-        key, _, value = os.fsdecode(body[len(digits) + 1 : length - 1]).partition("=")
-        fields[key], body = value, body[length:]
+        key, _, value = os.fsdecode(body[start + len(digits) + 1 : start + length - 1]).partition("=")
+        if key in ("path", "linkpath", "size"):  # Keeping others would let a run of headers fill the memory.
+            fields[key] = value
+        start += length
     return fields
 
 
@@ -181,12 +194,10 @@ def _find_target(member_name: str, name: str, root: Path) -> Path:
 
 
 @contextlib.contextmanager
-def _create(target: Path, mode: int) -> Iterator[IO[bytes]]:
+def _replace(target: Path, mode: int) -> Iterator[IO[bytes]]:
     """Open a file that replaces `target` if the block succeeds."""
-    if target.exists() and not target.is_file():  # A device such as /dev/null must not be replaced.
-        with open(target, "wb") as device:
-            yield device
-        return
+    if target.is_dir():
+        raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(target))
     target.parent.mkdir(parents=True, exist_ok=True)
     partial = target.with_name(f".argosy-{real_host().rng.token(8).hex()}")
     try:

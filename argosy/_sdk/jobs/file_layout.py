@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+import msgspec
+
 from argosy._kube.objects import errors, meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.jobs.roles import HELPERS, INPUT_HELPER, OUTPUT_HELPER
@@ -85,9 +87,15 @@ def _parse_path(text: str) -> PurePosixPath:
 
 
 def read_recorded(job: JsonObject) -> tuple[list[str], list[str]]:
-    """Return the paths of the inputs and outputs with which a Job was created."""
-    recorded = json.loads(meta.annotations(job).get(ANNOTATION, "{}"))
-    return recorded.get("inputs", []), recorded.get("outputs", [])
+    """Return the paths of the inputs and outputs with which a Job was created. Raises ApiError 400."""
+    try:
+        recorded = msgspec.json.decode(meta.annotations(job).get(ANNOTATION, "{}"), type=dict[str, list[str]])
+    except msgspec.MsgspecError as error:
+        raise errors.bad_request(f"the annotation {ANNOTATION} of Job {meta.name(job)} is invalid: {error}") from None
+    outputs = recorded.get("outputs", [])
+    for each in outputs:  # They become local names, and anybody who may edit the Job can change them.
+        _parse_path(each)
+    return recorded.get("inputs", []), outputs
 
 
 def add_helpers(job: JsonObject, files: Files) -> None:

@@ -92,10 +92,12 @@ class Launcher:
                 await dependents.create(job)
                 result = await _follow(tracker, emit)
             finally:
-                if tracker is not None:
-                    await tracker.close()
-                if not options.keep:
-                    await self._finish(self._delete(meta.key(creation.manifest), creation, tracker, dependents))
+                try:
+                    if tracker is not None:
+                        await tracker.close()
+                finally:  # A second cancellation can interrupt that.
+                    if not options.keep:
+                        await self._finish(self._delete(meta.key(creation.manifest), creation, tracker, dependents))
         await emit(result)
 
     async def attach(self, name: str, options: RunOptions, emit: Emit[Progress]) -> None:
@@ -108,10 +110,12 @@ class Launcher:
                     await stack.enter_async_context(self._listening(job, tracker))
                     result = await _follow(tracker, emit)
                 finally:
-                    await tracker.close()
-                    # Until the Job has an outcome, the program that started it may still be following it too.
-                    if (ownership.is_disposable(job) and tracker.has_outcome) if keep is None else not keep:
-                        await self._finish(self._delete(meta.key(job), None, tracker, None))
+                    try:
+                        await tracker.close()
+                    finally:
+                        # Until the Job has an outcome, the program that started it may still be following it too.
+                        if (ownership.is_disposable(job) and tracker.has_outcome) if keep is None else not keep:
+                            await self._finish(self._delete(meta.key(job), None, tracker, None))
             await emit(result)
 
     async def close(self) -> None:

@@ -92,7 +92,7 @@ class Transfers:
             shutil.rmtree(self._staging, ignore_errors=True)
 
     def deliver(self, job: JsonObject, pods: Sequence[JsonObject], blamed: str) -> tuple[list[Path], Failure | None]:
-        """Move the outputs to the caller's directory, and return them, and a failure if a successful pod's lack.
+        """Move the outputs to the caller's directory, and return them, and a failure if any are missing.
 
         `pods` has the oldest first, and `blamed` names the one that has failed the Job.
         """
@@ -105,8 +105,13 @@ class Transfers:
             for output in self._files.outputs:
                 name = PurePosixPath(output).name
                 if is_there := fetched is not None and (fetched.directory / name).exists():
-                    paths.append(self._files.output_dir / slot / name)
-                    _move_inside(fetched.directory / name, paths[-1], self._files.output_dir.resolve())
+                    target = self._files.output_dir / slot / name
+                    try:
+                        _move_inside(fetched.directory / name, target, self._files.output_dir.resolve())
+                    except OSError as error:  # Raising would lose the other outputs, and hide the Job's own failure.
+                        failure = _build_failure(pod, f"cannot write {target}: {error.strerror or error}")
+                    else:
+                        paths.append(target)
                 if not roles.has_succeeded(pod, self._main):
                     continue
                 if fetched is None or fetched.is_early:
@@ -258,7 +263,7 @@ def _choose_attempts(job: JsonObject, pods: Sequence[JsonObject], blamed: str, m
 def _move_inside(source: Path, target: Path, root: Path) -> None:
     """Move a file or merge a directory. Raises OSError, also if a link that `root` already has leads out of it."""
     if not target.parent.resolve().is_relative_to(root):
-        raise PermissionError(f"cannot write {target}, because a symbolic link leads it out of {root}")
+        raise PermissionError(f"{target} is below a symbolic link that leads it out of {root}")
     if source.is_dir() and target.is_dir():
         for each in source.iterdir():
             _move_inside(each, target / each.name, root)

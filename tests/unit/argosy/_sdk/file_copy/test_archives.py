@@ -103,3 +103,17 @@ def test_a_sparse_file_and_a_link_to_itself_cannot_fill_the_disk_or_the_stack(tm
     assert unpack(archive_of(("d", tarfile.GNUTYPE_SPARSE, "")), "d", tmp_path / "out") == ["d"]
     with pytest.raises(ApiError, match="invalid tar archive"):
         unpack(archive_of(("d/a", tarfile.SYMTYPE, "a"), ("d/b", tarfile.LNKTYPE, "d/a")), "d", tmp_path)
+
+
+def test_an_archive_cannot_write_to_a_special_file_in_the_destination(tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "pipe")
+    with open(os.open(tmp_path / "pipe", os.O_RDONLY | os.O_NONBLOCK), "rb") as outside:
+        unpack(archive_of(("d/pipe", tarfile.REGTYPE, "")), "d", tmp_path)
+        assert not outside.read()
+    assert (tmp_path / "pipe").read_bytes() == b"data"
+
+
+def test_headers_cannot_fill_the_memory(tmp_path: Path) -> None:
+    assert archives._parse_extension(tarfile.XHDTYPE, b"6 k=v\n9 path=d\n") == {"path": "d"}
+    with pytest.raises(ApiError, match="a name has 5002 characters"):
+        unpack(archive_of(("d/" + "./" * 2499 + "ab", tarfile.SYMTYPE, "x")), "d", tmp_path)

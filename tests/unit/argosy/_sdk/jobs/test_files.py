@@ -6,7 +6,7 @@ import pytest
 
 from argosy import ApiError
 from argosy._sdk.jobs import manifest, transfers
-from argosy._sdk.jobs.file_layout import parse_files
+from argosy._sdk.jobs.file_layout import ANNOTATION, parse_files, read_recorded
 
 JOB = {"spec": {"template": {"spec": {"containers": [{"name": "main"}]}}}}
 
@@ -47,3 +47,22 @@ def test_a_link_in_the_output_directory_is_not_followed_out_of_it(tmp_path: Path
     with pytest.raises(PermissionError, match="leads it out"):
         transfers._move_inside(tmp_path / "fetched", tmp_path / "out/logs", tmp_path / "out")
     assert not list((tmp_path / "elsewhere").iterdir())
+
+
+@pytest.mark.parametrize("recorded", ['{"outputs": ["/out/.."]}', '{"outputs": ["/"]}', '{"outputs": "/out"}', "{"])
+def test_the_outputs_in_a_stored_job_are_validated_like_arguments(recorded: str) -> None:
+    with pytest.raises(ApiError, match="invalid"):
+        read_recorded({"metadata": {"name": "j", "annotations": {ANNOTATION: recorded}}})
+
+
+def test_an_output_that_cannot_be_written_costs_no_other(tmp_path: Path) -> None:
+    for directory in ("fetched", "out/a.txt"):
+        (tmp_path / directory).mkdir(parents=True)
+    for name in ("a.txt", "b.txt"):
+        (tmp_path / "fetched" / name).touch()
+    copies = transfers.Transfers(None, parse_files({}, ["/a.txt", "/b.txt"], tmp_path / "out", "busybox"), "")
+    copies._fetched["u"] = transfers._Fetched(tmp_path / "fetched", is_early=False)
+    pod = {"metadata": {"name": "p", "uid": "u"}, "status": {"phase": "Succeeded"}, **JOB["spec"]["template"]}
+    paths, failure = copies.deliver(JOB, [pod], "")
+    assert paths == [tmp_path / "out/b.txt"] and paths[0].exists()
+    assert failure.reason == "TransferFailed" and "a.txt: Is a directory" in failure.cause.message

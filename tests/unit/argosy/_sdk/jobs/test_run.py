@@ -7,6 +7,7 @@ import pytest
 from argosy import ApiError, JobFailed, LogLine, meta
 from argosy._kube.objects import errors
 from argosy._sdk.jobs import manifest as manifests
+from argosy._sdk.jobs.tracker import JobTracker
 from tests.support.scene import scene
 from tests.unit.argosy._sdk.pod_logs.cluster import POD_SPEC, FakeCluster, fake_cluster, timestamp
 
@@ -271,3 +272,19 @@ async def test_a_wait_ends_when_it_can_no_longer_succeed(cluster: FakeCluster) -
         with pytest.raises(ApiError) as caught:
             await waiting
         assert caught.value.code == code
+
+
+@scene(fake_cluster)
+async def test_a_second_cancellation_leaves_no_job(cluster: FakeCluster, *, monkeypatch: pytest.MonkeyPatch) -> None:
+    close = JobTracker.close
+
+    async def close_and_be_cancelled(tracker: JobTracker) -> None:
+        asyncio.current_task().cancel()
+        await close(tracker)
+
+    monkeypatch.setattr(JobTracker, "close", close_and_be_cancelled)
+    running = await launch(cluster)
+    running.cancel()
+    await asyncio.wait([running])
+    await asyncio.sleep(1)
+    assert not cluster.api.all("jobs")
