@@ -54,12 +54,18 @@ class Injected:
         Raises `FaultNeverFired` if a network fault hit nothing, unless `must_hit` was false.
         """
         __tracebackhide__ = True
-        # The ID of a fault that has expired may be another's by now.
-        if any(fault.begun_s == self.fault.begun_s for fault in self._chaos.active()):
+        if self._is_active():
             inject.heal_faults(self._chaos._cluster(), [self.fault.id])
         self._chaos._report_notices([self.fault])
         if _unchecked.pop(self.fault.begun_s, None):
             report_misses(find_link_misses(self._chaos._layout, [self.fault]), self._chaos._objects.on_unraised_miss)
+
+    def _is_active(self) -> bool:
+        # The ID of a fault that has expired may be another's by now.
+        return any(fault.begun_s == self.fault.begun_s for fault in self._chaos.active())
+
+    def _list_lapses(self) -> list[str]:
+        return [each.text for each in lapses.notices_of(self._chaos._layout, [self.fault]) if each.is_lapse]
 
     def __enter__(self) -> Injected:
         return self

@@ -88,6 +88,8 @@ class ProbeSample:
     """The response's media type, in lowercase and without parameters."""
     location: str = ""
     """The URL that a redirect leads to, without its query."""
+    close_code: int = 0
+    """The code with which the server closed a WebSocket right after it was opened, or 0."""
 
     @property
     def ended_s(self) -> float:
@@ -121,13 +123,18 @@ class Request:
     """Whether it is one run of a `--traffic` command, which stands for many requests of which nothing is known."""
     output: str = ""
     """The end of that command's output, if it failed."""
+    close_code: int = 0
+    """The code with which the server closed a WebSocket right after it was opened, or 0."""
+    checksum: int = 0
+    """The CRC-32 of the response's body, if the request has a key."""
 
     @classmethod
     def from_sample(cls, name: str, sample: ProbeSample, via: Via = Via.PROXY) -> Request:
         """Return the request that a probe's sample describes, with its pods named without their namespace."""
         pod, *failed = (key.rpartition("/")[2] for key in (sample.pod, *sample.failed_pods))
         result = sample.error, pod, sample.reused, tuple(failed), sample.outcome, sample.status
-        return cls(name, sample.sent_s, sample.latency_s, *result, via, sample.content_type, sample.location)
+        response = sample.content_type, sample.location
+        return cls(name, sample.sent_s, sample.latency_s, *result, via, *response, close_code=sample.close_code)
 
     @property
     def has_failed(self) -> bool:

@@ -4,7 +4,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy._faults.engine.bench import Bench
+from argosy._faults.engine.caveats import report_doubt
 from argosy._faults.engine.evidence import Write
+from argosy._faults.engine.traffic.ledger import MAX_WRITES
 
 MAX_AUDIT_S: Final = 1800.0
 
@@ -18,6 +20,8 @@ async def audit_writes(bench: Bench, since_s: float) -> list[Write] | None:
     progress_s, kept = bench.now(), 0
     for ledger in ledgers:
         ledger.begin_audit(since_s, progress_s)
+        if not ledger.is_complete:
+            report_doubt(f"--eventually could keep only the last {MAX_WRITES} acknowledged keys; lower --rate")
 
     def list_writes() -> list[Write]:
         return [each for ledger in ledgers for each in ledger.list_audited()]

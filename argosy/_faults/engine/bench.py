@@ -12,23 +12,25 @@ from argosy._faults.engine.application.groups import Group, list_statuses
 from argosy._faults.engine.application.observer import Observer
 from argosy._faults.engine.application.patience import MAX_BACKOFF_S, measure_start_s
 from argosy._faults.engine.application.topology import Topology
+from argosy._faults.engine.caveats import report_lapse
 from argosy._faults.engine.changes.runner import ChangeRunner
 from argosy._faults.engine.evidence import Evidence, PodTimeline
 from argosy._faults.engine.interrupt import Interrupt, Interrupted, poll
 from argosy._faults.engine.judges.crashes import has_stayed_up, is_crash_looping
 from argosy._faults.engine.judges.requests import is_quiet, list_failed
-from argosy._faults.engine.traffic.sending import Burst, Sending
-from argosy._faults.injection import Injected, Injection
+from argosy._faults.engine.lapses import Handle as Handle
+from argosy._faults.engine.lapses import find_early_end, find_lapse
+from argosy._faults.engine.traffic.sending import Sending
+from argosy._faults.injection import Injection
 from argosy._faults.report.progress import Progress
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
-from argosy.deploy.faults.pods.injected import InjectedPodFault
+from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.lifecycle.launch import read_state
 from argosy.deploy.spec.layout import Layout
 
 FAULT_EXPIRY_S: Final = 900.0
 """When a fault heals itself, in case this process has died. It is longer than any scenario."""
-Handle = InjectedPodFault | Injected | Burst
 
 
 class NotCovered(Exception):
@@ -183,21 +185,29 @@ class Bench:
 
     async def wait_for_rollouts(self) -> bool:
         """Wait until all pods have their workloads' present templates and no old one is left. Raises Interrupted."""
-        application = self.application
+        application, ending_s = self.application, self.now()
+
+        def is_ending() -> bool:
+            return any(each.gone_s is None and each.deleted_s for each in self.observer.timelines.build(self.now()))
 
         def is_done() -> bool:
             workloads = [each for each in application.owners.list_workloads() if each.text in self.topology.clients]
-            is_ending = any(
-                each.gone_s is None and each.deleted_s for each in self.observer.timelines.build(self.now())
-            )
-            return all(each.is_rolled_out for each in workloads) and not is_ending and not application.list_problems()
+            is_rolled_out = all(each.is_rolled_out for each in workloads)
+            return is_rolled_out and not is_ending() and not application.list_problems()
+
+        def is_decided() -> bool:
+            nonlocal ending_s
+            # A grace period counts only while a pod is using it.
+            ending_s = self.now() if is_ending() else ending_s
+            return is_done() or self.now() > ending_s + starting_s
 
         await self.sleep(1.0)  # The informers have yet to see the change.
         pods = application.pods()
-        timeout_s = self.patience_s(pods) * max(1, len(pods) // 2) + measure_start_s(pods) * len(pods)
-        is_ready = await self.wait(is_done, timeout_s, "for the rollout")
+        rounds = max(1, len(pods) // 2)
+        starting_s = self.settings.recovery_timeout_s * rounds + measure_start_s(pods) * len(pods)
+        await self.wait(is_decided, starting_s + measure_grace_s(pods) * rounds, "for the rollout")
         self.calm_s = self.now()
-        return is_ready
+        return is_done()
 
     async def delete(self, pods: Sequence[JsonObject], grace_s: int | None = None) -> None:
         """Delete pods, unless they are gone already. Raises ApiError."""
@@ -205,8 +215,7 @@ class Bench:
 
     def patience_s(self, pods: Sequence[JsonObject]) -> float:
         """Return how long it may take to replace one of these pods, beside the time that its probes allow."""
-        graces_s = (meta.spec(pod).get("terminationGracePeriodSeconds") or 0 for pod in pods)
-        return self.settings.recovery_timeout_s + min(MAX_BACKOFF_S, max(graces_s, default=0))
+        return self.settings.recovery_timeout_s + measure_grace_s(pods)
 
     async def read_facts(self, evidence: Evidence) -> None:
         """Add what the nodes now report about the application's pods to the evidence."""
@@ -216,13 +225,35 @@ class Bench:
 
     @contextlib.asynccontextmanager
     async def inject(self, *faults: Callable[[], Handle]) -> AsyncIterator[list[Handle]]:
-        """Inject faults for the duration of a block. Raises FaultError if one cannot take effect."""
+        """Inject faults for the duration of a block. Raises FaultError if one cannot take effect.
+
+        One that is not in effect for all of that time becomes the running scenario's `Evidence.lapse`.
+        """
         handles: list[Handle] = []
         try:
             for fault in faults:
                 handles.append(await asyncio.to_thread(fault))
             yield handles
+            for handle in handles:
+                await _report(find_early_end, handle)
         finally:
             for handle in handles:
                 heal = functools.partial(asyncio.to_thread, handle.heal)
                 await self.application.journal.insist(heal, "a fault")
+        for handle in handles:  # The nodes' reports are complete only once a fault is healed.
+            await _report(find_lapse, handle)
+
+
+def measure_grace_s(pods: Sequence[JsonObject]) -> float:
+    """Return how long to wait for one of these pods to end."""
+    graces_s = (meta.spec(pod).get("terminationGracePeriodSeconds") or 0 for pod in pods)
+    return float(min(MAX_BACKOFF_S, max(graces_s, default=0)))
+
+
+async def _report(find: Callable[[Handle], str | None], handle: Handle) -> None:
+    try:
+        lapse = await asyncio.to_thread(find, handle)
+    except FaultError as error:
+        lapse = f"it is not known whether a fault held, because {error}"
+    if lapse:
+        report_lapse(lapse)

@@ -3,11 +3,12 @@
 import functools
 from typing import Final
 
-from argosy._faults.engine.bench import FAULT_EXPIRY_S, Bench
+from argosy._faults.engine.bench import FAULT_EXPIRY_S, Bench, measure_grace_s
 from argosy._faults.engine.changes.change import Change
 from argosy._faults.engine.changes.runner import ChangeAction, Outcome
 from argosy._faults.engine.evidence import Evidence
 from argosy._faults.engine.interrupt import Interrupted
+from argosy._faults.engine.stopping_pods import reach_stopping_pods
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.targets.pods import Target
 
@@ -22,6 +23,7 @@ def prepare_change(bench: Bench, target: Target, pod: JsonObject) -> Change:
     """Return a change to a target that begins with one of its pods."""
     timeout_s = bench.patience_s(bench.application.pods())
     change = Change(bench.application, target, pod, timeout_s, cluster=bench.settings.cluster)
+    change.grace_s = measure_grace_s(bench.application.pods())
     change.is_stopped = bench.stop.is_set
     change.takes_back_unfinished = True
     change.suggests_commands = not bench.settings.is_temporary
@@ -43,7 +45,7 @@ async def run_change(bench: Bench, evidence: Evidence, action: ChangeAction, cha
     change.on_wait = functools.partial(bench.progress.show, f"  waiting for {title} to finish")
     evidence.endpoint_delay_s = ENDPOINT_DELAY_S
     await bench.read_facts(evidence)
-    async with bench.inject(delay):
+    async with bench.inject(delay), reach_stopping_pods(bench, ENDPOINT_DELAY_S):
         evidence.fault_s = bench.now()
         outcome = await bench.changes.run(action, change)
         if bench.stop.is_set():

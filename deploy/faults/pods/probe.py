@@ -79,6 +79,7 @@ class TrafficProbe:
             not source,
             max_in_flight,
             waiting,
+            deque(maxlen=MAX_WAITING_KEYS),
         )
         self._layout, self._warns = Layout(cluster), warns
         self._on_sample, self._on_state = on_sample, on_state
@@ -136,11 +137,13 @@ class TrafficProbe:
         return self.report
 
     def _add_keys(self, keys: Sequence[str]) -> None:
-        """Have a probe that began with `keys` send a request for each of these too."""
+        """Send a request for each of these keys. Unless the probe began with `keys`, that is beside its own."""
         if self._helper is not None:
             self._helper.write(list(keys))
         elif self._settings.keys is not None:
             self._settings.keys.extend(keys)
+        else:
+            self._settings.extra_keys.extend(keys)
 
     def stop(self) -> ProbeReport:
         """Stop sending, wait for the requests in flight, and return the report."""

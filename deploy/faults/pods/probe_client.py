@@ -10,6 +10,7 @@ import base64
 import contextlib
 import select
 import ssl
+import zlib
 from collections import deque
 from dataclasses import dataclass, field
 from typing import Final, Protocol
@@ -44,6 +45,11 @@ class Progress:
     content_type: str = ""
     location: str = ""
     lacks_text: bool = False
+    checksum: int = 0
+    """The CRC-32 of the response's body, if the request has a key."""
+    close_code: int = 0
+    watched_s: float = 0.0
+    """How long a new stream was watched after its response, which is no part of its latency."""
     reused: bool = False
     addresses: list[str] = field(default_factory=list)
     """The addresses of the pods that it was sent to, in order. One that is unknown is empty."""
@@ -148,10 +154,10 @@ class ProbeClient:
         )
         with contextlib.closing(response):
             progress.status = response.status
-            progress.content_type = response.header("content-type").partition(";")[0].strip().lower()[:MAX_KEPT_CHARS]
+            progress.content_type = read_media_type(response.header("content-type"))
             if is_redirect(response.status):
                 progress.location = self._resolve(response.header("location"))[:MAX_KEPT_CHARS]
-            progress.lacks_text = bool(await _search_body(response, request.contains))
+            progress.lacks_text = bool(await _search_body(response, request.contains, progress))
 
     def _resolve(self, location: str) -> str:
         """Return the URL that a redirect names, without the parts that may hold credentials, or "" if it has none."""
@@ -205,17 +211,24 @@ def list_headers(request: ProbeRequest, url: SplitResult) -> list[tuple[str, str
     return [*(item for item in defaults.items() if item[0].lower() not in given), *request.headers]
 
 
+def read_media_type(header: str) -> str:
+    """Return the value of a Content-Type header in lowercase and without parameters."""
+    return header.partition(";")[0].strip().lower()[:MAX_KEPT_CHARS]
+
+
 def _read_host(url: SplitResult) -> str:
     return url.netloc.rpartition("@")[2]
 
 
-async def _search_body(response: http1.Response, texts: tuple[bytes, ...]) -> list[bytes]:
+async def _search_body(response: http1.Response, texts: tuple[bytes, ...], progress: Progress) -> list[bytes]:
     """Read a response's body, and return the texts that it lacks."""
     missing = list(texts)
     overlap = max(map(len, texts), default=0)
     size = 0
     window = b""
     async for chunk in response.body():
+        if progress.key:
+            progress.checksum = zlib.crc32(chunk, progress.checksum)
         if missing:
             window = window[-overlap:] + chunk  # A text may span chunks.
             missing = [each for each in missing if each not in window]

@@ -6,7 +6,7 @@ import itertools
 import threading
 from collections import deque
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from argosy._base.host import RealClock, real_host
@@ -27,6 +27,7 @@ MAX_REQUESTS: Final = 1_000_000
 TICK_S: Final = 0.1
 FULL_TICK_S: Final = 0.01
 """How soon a probe that limits its requests in flight notices that one has ended."""
+MAX_EXTRA_AT_ONCE: Final = 16
 STARVED_AFTER_S: Final = 0.1
 """How late the loop must wake up for the delay to count as time without a CPU."""
 
@@ -44,6 +45,8 @@ class Settings:
     """If this is not 0, a request waits until fewer are in flight."""
     keys: deque[str] | None = None
     """The keys to send, as another thread adds them. Without these, each request gets a new one."""
+    extra_keys: deque[str] = field(default_factory=deque)
+    """One for each request that another thread wants beside the steady ones. An empty one stands for a new key."""
 
 
 @dataclass(frozen=True)
@@ -51,6 +54,8 @@ class KeyedSample(ProbeSample):
     """The outcome of a request with `{key}`."""
 
     key: str = ""
+    checksum: int = 0
+    """The CRC-32 of the response's body."""
 
 
 @dataclass(frozen=True)
@@ -127,6 +132,14 @@ class Sender:
         on_state(self._describe_state())
         due_s = checked_s = self._wake_s = self._clock.monotonic()
         sent, tasks = 0, set[asyncio.Task[None]]()
+
+        def send(key: str) -> None:
+            nonlocal sent
+            keep = {"new": False, "reused": True, "both": sent % 2 == 1}[self._settings.connections]
+            tasks.add(task := group.create_task(self._measure(keep, key, on_sample)))
+            task.add_done_callback(tasks.discard)
+            sent += 1
+
         async with asyncio.TaskGroup() as group:
             while (is_sending := not stopping.is_set() and sent < MAX_REQUESTS) or tasks:
                 now_s = self._note_starvation()
@@ -134,15 +147,13 @@ class Sender:
                     self._update_source()
                     on_state(self._describe_state())
                     checked_s = now_s
+                for key in self._take_extra_keys(is_sending):
+                    send(key)
                 while is_sending and due_s <= now_s:
                     if wait_s := self._measure_hold_s(len(tasks)):
                         due_s = now_s + wait_s
                         break
-                    keep = {"new": False, "reused": True, "both": sent % 2 == 1}[self._settings.connections]
-                    key = next(self._new_keys) if self._settings.keys is None else self._settings.keys.popleft()
-                    tasks.add(task := group.create_task(self._measure(keep, key, on_sample)))
-                    task.add_done_callback(tasks.discard)
-                    sent += 1
+                    send(next(self._new_keys) if self._settings.keys is None else self._settings.keys.popleft())
                     due_s += self._settings.interval_s
                     # Without a limit, making up for a time without a CPU could flood the server.
                     if not self._settings.max_in_flight:
@@ -153,6 +164,12 @@ class Sender:
                 )
                 await asyncio.sleep(self._wake_s - self._clock.monotonic())
         on_state(self._describe_state())
+
+    def _take_extra_keys(self, is_sending: bool) -> list[str]:
+        """Return the keys of the extra requests to send now. Those that piled up without a CPU are dropped."""
+        waiting = self._settings.extra_keys
+        keys = [waiting.popleft() or next(self._new_keys) for _ in range(len(waiting))]
+        return keys[:MAX_EXTRA_AT_ONCE] if is_sending else []
 
     def _measure_hold_s(self, in_flight: int) -> float:
         """Return how long a request that is due has to wait for a key or a free place, or 0."""
@@ -221,7 +238,7 @@ class Sender:
         *earlier, address = progress.addresses or [""]
         sample = ProbeSample(
             round(sent_s, 6),
-            round(latency_s, 6),
+            round(max(0.0, latency_s - progress.watched_s), 6),
             error,
             exposed_node=source.node if source and is_exposed and self._settings.chooses_source else "",
             status=progress.status,
@@ -233,8 +250,9 @@ class Sender:
             outcome=outcome,
             content_type=progress.content_type,
             location=progress.location,
+            close_code=progress.close_code,
         )
-        on_sample(KeyedSample(**vars(sample), key=key) if key else sample)
+        on_sample(KeyedSample(**vars(sample), key=key, checksum=progress.checksum) if key else sample)
 
     async def _request(self, progress: Progress, keep: bool, flight: _Flight) -> tuple[Outcome, str]:
         """Make one request, and return its outcome and the text of any error."""

@@ -16,6 +16,7 @@ from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.pods.probe_entries import Entry
 
 MAX_NAMED: Final = 5
+OTHER_PROTOCOLS: Final = "or for another protocol than HTTP a client's command, as in --traffic 'COMMAND'"
 _HEALTH_PATH: Final = re.compile(r"/_?(health(z|y|-?check)?|ready|readyz|readiness|livez|liveness)(/\w*)?$")
 _HOST: Final = re.compile(r"(?:^|//|[@=,])([a-z][-a-z\d]*)(?=$|[:./,])")
 """Matches the first label of a host's name in an address or a URL."""
@@ -121,7 +122,7 @@ def _doubt_use(unused: Sequence[str]) -> list[str]:
     names = ", ".join(list(dict.fromkeys(unused))[:MAX_NAMED])
     return [
         f"only health paths were requested, and they did not use {names}; "
-        "pass what your users send, as in --request 'GET service/NAME/PATH'"
+        f"pass what your users send, as in --request 'GET service/NAME/PATH', {OTHER_PROTOCOLS}"
     ]
 
 

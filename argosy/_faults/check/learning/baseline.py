@@ -9,7 +9,7 @@ from typing import Final
 from argosy._diagnosis.traffic.samples import Outcome
 from argosy._diagnosis.traffic.timelines import name_workload
 from argosy._diagnosis.why.live import why
-from argosy._faults.check.judging.reach import Reach, list_dead_routes, list_doubts
+from argosy._faults.check.judging.reach import OTHER_PROTOCOLS, Reach, list_dead_routes, list_doubts
 from argosy._faults.check.learning.default_requests import Candidate
 from argosy._faults.check.learning.request_search import RequestSearch
 from argosy._faults.check.logbook import Logbook
@@ -38,6 +38,7 @@ WARM_UP_S: Final = 30.0
 INSTALLATION_S: Final = 600.0
 """How long the pods on a temporary cluster may take, which includes pulling their images."""
 WHY_TIMEOUT_S: Final = 20.0
+_SERVER_ERRORS: Final = (Outcome.SERVER_ERROR, Outcome.BAD_GATEWAY, Outcome.GATEWAY_TIMEOUT)
 _GATEWAY_API: Final = ("gateway.networking.k8s.io", "v1")
 
 
@@ -77,12 +78,18 @@ async def run_baseline(bench: Bench, wishes: Wishes, logbook: Logbook) -> tuple[
             "pass those that your users send, to cover more"
         )
     since_s = bench.now()
-    await bench.traffic.start(requests)
+    # A further cluster has a logbook without a target, and the first one has already tried the commands.
+    await bench.traffic.start(requests, cuts_off=bool(logbook.target))
     logbook.requests = list(bench.traffic.services)
     source = "" if wishes.traffic else " (from routes and readiness probes)"
     bench.say(f"Sending {', '.join(logbook.requests)}{source}")
     bench.topology.serving = _map_serving(bench)
     await _warm_up(bench, since_s)
+    logbook.doubts += [
+        f"{name} passes even while it is cut off from the application, so it cannot show a failure; "
+        "make it exit with an error if a request fails, as `curl --fail` and the thresholds of k6 do"
+        for name in bench.traffic.infallible
+    ]
     bench.topology.serving = _map_serving(bench)  # Only a command's run shows where it connects.
     # The quiet period that has just ended is the start of the baseline.
     bench.calm_s = bench.now() - MIN_QUIET_S
@@ -123,6 +130,12 @@ async def _audit(bench: Bench) -> None:
         if ledger.finds_anything:
             raise Unhealthy(
                 f"--eventually {ledger.read_name} succeeds even for a key that was never written; "
+                "add a text that only the finished result has, as in --contains shipped"
+            )
+        if ledger.changed_key:
+            raise Unhealthy(
+                f"--eventually {ledger.read_name} succeeded for key {ledger.changed_key} and later returned "
+                "something else, so a success may mean that the work is still pending; "
                 "add a text that only the finished result has, as in --contains shipped"
             )
     if lost := list_lost(writes):
@@ -181,19 +194,22 @@ async def _choose_requests(
     """Return the best requests that work for each workload, and report those that do not."""
     search = RequestSearch(bench, _list_targets(bench), entries, wishes.headers, _allow_warm_up_s(bench))
     await search.run()
-    if wishes.traffic:  # The user has said what matters, so no guess counts against the application.
+    broken = search.list_broken()
+    if wishes.traffic:
+        # The user has said what matters, so a guess counts only with a server error, which a command may ignore.
+        broken = [each for each in broken if each.outcome in _SERVER_ERRORS]
+    logbook.doubts += [
+        f"{each.text} fails even without faults; fix that, or choose the requests with --request" for each in broken
+    ]
+    if wishes.traffic:
         return search.chosen
     if not search.chosen:
         failed = ", ".join(each.text for each in list(search.rejected.values())[:5])
         reason = f"these failed: {failed}" if failed else "it has no route or HTTP readiness probe"
         raise Unhealthy(
             f"no request for the application was found, because {reason}; "
-            "pass one, as in --request 'GET service/NAME/PATH'"
+            f"pass one, as in --request 'GET service/NAME/PATH', {OTHER_PROTOCOLS}"
         )
-    broken = search.list_broken()
-    logbook.doubts += [
-        f"{each.text} fails even without faults; fix that, or choose the requests with --request" for each in broken
-    ]
     # A Service's root is only a guess, but users call a route.
     routes = [each for each in search.rejected.values() if not each.candidate.is_direct and each not in broken]
     logbook.not_covered += [f"{each.text}, which fails even without faults" for each in routes]

@@ -1,9 +1,11 @@
 """Chooses requests from routes and readiness probes, for a user who names none. This is pure."""
 
 import json
+import re
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import Final
 from urllib.parse import urlsplit
 
 from argosy._faults.engine.application.groups import Group, list_behind
@@ -11,6 +13,20 @@ from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.pods.probe_entries import USUAL_PORTS, Entry, choose_entry
 from argosy.deploy.faults.pods.probe_request import GRPC, HEALTH_METHOD
+
+_OTHER_PROTOCOLS: Final = {
+    "amqp": 5672,
+    "kafka": 9092,
+    "memcached": 11211,
+    "mongodb": 27017,
+    "mqtt": 1883,
+    "mysql": 3306,
+    "nats": 4222,
+    "postgresql": 5432,
+    "redis": 6379,
+    "smtp": 25,
+}
+"""The usual name and number of ports that do not speak HTTP."""
 
 
 @dataclass(frozen=True)
@@ -70,7 +86,8 @@ def list_candidates(
             rounds[3].append(Candidate(base, HEALTH_METHOD, group.workload, is_routed, True, True, grpc_service=name))
         # Without a probe or a route, nothing says that the port speaks HTTP.
         if not probes and (is_routed or len(groups) == 1) and not _list_grpc_probes(service, group.pods[0]):
-            probes = [("http", each["port"], "") for each in meta.spec(service).get("ports") or ()][:1]
+            ports = [each for each in meta.spec(service).get("ports") or () if is_routed or _may_speak_http(each)]
+            probes = [("http", each["port"], "") for each in ports[:1]]
         for scheme, port, path in probes:
             base = f"{'service/' if scheme == 'http' else 'https://'}{meta.name(service)}:{port}"
             # A route's path may work here although the ingress only redirects it.
@@ -116,6 +133,13 @@ def follow_redirect(
             header = host if _choose_host(entry, entries) or entry.host.startswith("*") else ""
             return Candidate(base, path, group.workload, True, is_health_path, host=header if entry.host else "")
     return None
+
+
+def _may_speak_http(port: JsonObject) -> bool:
+    """Return whether nothing about a Service's port says that it has another protocol."""
+    words = set(re.split(r"[-/.]", f"{port.get('name') or ''}-{port.get('appProtocol') or ''}".lower()))
+    is_other = bool(words & _OTHER_PROTOCOLS.keys()) or port["port"] in _OTHER_PROTOCOLS.values()
+    return (port.get("protocol") or "TCP") == "TCP" and ("http" in words or not is_other)
 
 
 def _name_owner(entry: Entry) -> str:

@@ -13,6 +13,7 @@ from argosy._faults.check.running.aftermath import await_recovery
 from argosy._faults.check.running.repair import repair
 from argosy._faults.engine import machine
 from argosy._faults.engine.bench import Bench, NotCovered, TooFewNodes
+from argosy._faults.engine.caveats import collect_caveats
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Category, Evidence, Request, Symptom
 from argosy._faults.engine.exchanges import find_exchanges
@@ -101,7 +102,8 @@ class Attempts:
         evidence.earlier = [each for at in earlier if (each := self._logbook.runs[at].evidence)]
         is_experiment = planned.category is Category.EXPERIMENT
         try:
-            obstacle = await (self._act if is_experiment else self._run)(planned, evidence)
+            with collect_caveats(evidence):
+                obstacle = await (self._act if is_experiment else self._run)(planned, evidence)
         except NotCovered as gap:
             obstacle = Obstacle(
                 Reason.TOO_FEW_NODES if isinstance(gap, TooFewNodes) else Reason.DOES_NOT_APPLY, str(gap)

@@ -81,6 +81,10 @@ class Change:
     """Whether a restart that is stuck or interrupted is taken back. Otherwise, it stays for the user to inspect."""
     suggests_commands: bool = True
     """Whether a diagnosis may suggest commands, which need the cluster to be there afterwards."""
+    grace_s: float = 0.0
+    """The part of `timeout_s` that is for pods to end. It is granted only while one is terminating."""
+    is_followed_by_restart: bool = False
+    """Whether the stateless workloads are restarted afterwards, so that the user need not see to that."""
     warning: str = ""
     """What the verdict must not be taken to show, as a clause that follows the fault's number."""
 
@@ -125,21 +129,24 @@ class Change:
         therefore take longer.
         """
         now_s = asyncio.get_running_loop().time
-        limit_s = self.timeout_s if timeout_s is None else timeout_s
-        left, excused_s = len(self.before), 0.0
+        grace_s = self.grace_s if timeout_s is None else 0.0
+        limit_s = self.timeout_s - grace_s if timeout_s is None else timeout_s
+        left, excused_s, ending_s = len(self.before), 0.0, 0.0
         progress_s = failed_s = now_s()
         while True:
             await self._reach_midway()
             if not is_done():
                 failed_s = now_s()
-                if now_s() >= progress_s + limit_s:
+                if now_s() >= progress_s + limit_s + min(grace_s, ending_s):
                     return False
             elif now_s() >= failed_s + steady_s:
                 return True
             polled_s = now_s()
             await self.sleep(POLL_S)
+            if grace_s and any(map(meta.is_deleting, self.application.all_pods())):
+                ending_s += now_s() - polled_s
             if (count := len(self.list_remaining(self.before))) < left:
-                left, excused_s, progress_s = count, 0.0, now_s()
+                left, excused_s, ending_s, progress_s = count, 0.0, 0.0, now_s()
             elif excused_s < (MAX_BACKOFF_S if self.is_excused() else 0.0) + self.application.measure_delay_s():
                 excused_s += POLL_S
                 # A start only stops the clock, because a container that keeps crashing starts again and again.
@@ -177,7 +184,11 @@ class Change:
         ]
         best = next((each for each in related if each.findings), next(iter(related), ""))
         reason = reason or "; ".join(self.list_problems()[:3]) or "its pods do not stay ready"
-        return Stuck(f"{what} made no progress for {self.timeout_s:g} s: {reason}", str(best))
+        return Stuck(f"{what} made no progress for {self.measure_limit_s():g} s: {reason}", str(best))
+
+    def measure_limit_s(self) -> float:
+        """Return for how long at least there was no progress, if `wait` has just reached its usual timeout."""
+        return self.timeout_s if self._list_ending() else self.timeout_s - self.grace_s
 
     def _list_ending(self) -> list[JsonObject]:
         return list(filter(meta.is_deleting, self.list_remaining(self.before)))

@@ -47,7 +47,7 @@ async def run_step(change: Change, text: str, call: Call, *, is_trusted: bool, u
         change.owners.refresh(each) or Owner(each.resource, await change.owners.read(each.resource, each.name) or {})
         for each in resources.values()
     ]
-    if problem := await wait_for_step(change, call, change.timeout_s):
+    if problem := await wait_for_step(change, call):
         raise StepFailed(problem)
     patience_s = change.patience_s([] if is_trusted else owners)
     has_begun = await change.wait(lambda: _list_changed(change) or _list_rolling(change), patience_s)
@@ -67,13 +67,16 @@ async def run_step(change: Change, text: str, call: Call, *, is_trusted: bool, u
     if held := _list_rolling(change):
         raise NoEffect(f"not all pods got the new template, because {describe_hold(held[0])}")
     if not change.hit:
+        advice = ", and restart the pods afterwards so that they start with what it changed"
+        if change.is_followed_by_restart:
+            advice = "; either way, the check restarts the stateless workloads next, to try what it changed"
         raise NoEffect(
             f"it replaced, restarted and relabeled none of {list_names(change.before)}; if that is expected, "
-            "pass --trust-steps, and restart the pods afterwards so that they start with what it changed"
+            f"pass --trust-steps{advice}"
         )
 
 
-async def wait_for_step(change: Change, call: Call, timeout_s: float) -> str | None:
+async def wait_for_step(change: Change, call: Call, timeout_s: float | None = None) -> str | None:
     """Run a step until it ends or makes no progress, and return why it failed. Raises Interrupted."""
     running = background.spawn(call(), "user step")
     try:
@@ -83,7 +86,9 @@ async def wait_for_step(change: Change, call: Call, timeout_s: float) -> str | N
         running.cancel()
         # A command gets time to clean up after each signal, and a function may ignore its cancellation for good.
         await asyncio.wait([running], timeout=3 * TERMINATION_S)
-    return f"it was stopped after {timeout_s:g} s without progress; see --recovery-timeout"
+    return (
+        f"it was stopped after {timeout_s or change.measure_limit_s():g} s without progress; see --recovery-timeout"
+    )
 
 
 async def _wait_until(change: Change, until: Call) -> None:
@@ -96,8 +101,9 @@ async def _wait_until(change: Change, until: Call) -> None:
             last = problem
             await asyncio.sleep(UNTIL_INTERVAL_S)
 
-    if await wait_for_step(change, repeat, change.timeout_s):
-        raise StepFailed(f"--step-until did not succeed after {change.timeout_s:g} s without progress: {last}")
+    if await wait_for_step(change, repeat):
+        waited_s = change.measure_limit_s()
+        raise StepFailed(f"--step-until did not succeed after {waited_s:g} s without progress: {last}")
 
 
 def _list_unfinished(change: Change, before: Sequence[Owner]) -> list[Unfinished]:
@@ -187,7 +193,8 @@ async def _run_users_step(change: Change, runner: ChangeRunner) -> None:
 async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     change = prepare_change(bench, bench.application.targets[0], bench.application.pods()[0])
     change.step = int(evidence.subject) - 1
-    change.timeout_s *= 2  # A migration shows no progress in the pods.
+    change.timeout_s += bench.settings.recovery_timeout_s  # A migration shows no progress in the pods.
+    change.is_followed_by_restart = bool(bench.topology.stateless)
     evidence.subject = bench.changes.steps.steps[change.step].text
     outcome = await run_change(bench, evidence, _run_users_step, change)
     if outcome.has_failed and (problems := change.list_problems()):

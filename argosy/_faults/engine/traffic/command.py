@@ -37,23 +37,28 @@ class Command:
 
     def start(self, pace: Pace, name: str, on_sample: Callable[[Request], None]) -> Flow:
         """Begin to run it. This does not wait for the first run, which may be long."""
-        return _Runs(
-            CommandHost(pace.cluster, pace.namespace, self.command.words, {}, is_repeated=True), name, on_sample
-        )
+        words = self.command.words
+        host = CommandHost(pace.cluster, pace.namespace, words, {}, is_repeated=True, cuts_off=pace.cuts_off)
+        return Runs(host, name, on_sample)
 
 
-class _Runs:
+class Runs:
+    """The runs of a command as a `Flow`."""
+
     def __init__(self, host: CommandHost, name: str, on_sample: Callable[[Request], None]) -> None:
         self._host, self._name, self._on_sample = host, name, on_sample
         self.services: tuple[str, ...] = ()
         self.in_flight: tuple[float, ...] = (real_host().clock.now(),)
         self.ledgers: Sequence[Ledger] = ()
         self.slack_s = limit_run_s(None) + 3 * TERMINATION_S
+        self.is_infallible = False
+        """Whether it has passed while it was cut off from the application."""
         self._has_passed = False
         self._thread = threading.Thread(target=self._read, name="argosy-traffic", daemon=True)
         self._thread.start()
 
     def stop(self) -> None:
+        """End the present run, and start no other."""
         self._host.stop()
         self._thread.join()
 
@@ -68,6 +73,7 @@ class _Runs:
 
     def _note(self, run: Run) -> None:
         self.services = run.services
+        self.is_infallible |= run.is_infallible
         if run.ended_s is None:
             self.in_flight = (run.begun_s,)
             return

@@ -3,9 +3,11 @@
 import contextlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from http import HTTPStatus
 from typing import Final
 
 from argosy._base.host import real_host
+from argosy._diagnosis.traffic.samples import Outcome
 from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.traffic import probed
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Traffic, Written
@@ -64,7 +66,8 @@ class _Reader:
     """Looks for the keys that its ledger names. Its requests are no samples, because they may fail for a while."""
 
     def __init__(self, read: probed.Probed, pace: Pace) -> None:
-        self.ledger = Ledger(str(read), pace.timeout_s * (MAX_ASKED / READS_IN_FLIGHT + 1))
+        patience_s = pace.timeout_s * (MAX_ASKED / READS_IN_FLIGHT + 1)
+        self.ledger = Ledger(str(read), patience_s, compares=not read.request.contains)
         self._has_found = False
         own = replace(pace, rate=READ_RATE, max_in_flight=READS_IN_FLIGHT)
         self._flow = read.start_with_keys(own, str(read), self._note, [UNWRITTEN_KEY])
@@ -77,6 +80,8 @@ class _Reader:
         self._flow.stop()
 
     def _note(self, key: str, read: Request) -> None:
+        if read.status == HTTPStatus.ACCEPTED and not read.has_failed:
+            read = replace(read, outcome=Outcome.UNEXPECTED, error="HTTP 202, which means that the work is not done")
         if key == UNWRITTEN_KEY:
             self.ledger.finds_anything = not read.has_failed
             return

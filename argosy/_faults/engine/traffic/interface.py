@@ -23,6 +23,8 @@ class Pace:
     timeout_s: float
     max_in_flight: int = 0
     """If this is not 0, a request waits until fewer are in flight."""
+    cuts_off: bool = False
+    """Whether a command must show that it fails without the application."""
 
 
 class Load(Enum):

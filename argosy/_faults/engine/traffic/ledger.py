@@ -5,6 +5,7 @@ was there before.
 """
 
 import itertools
+import math
 import threading
 from dataclasses import dataclass, replace
 from typing import Final
@@ -25,16 +26,28 @@ class _Entry:
     due_s: float | None
     """When to look for it next, or None if it needs no look."""
     is_audited: bool = False
+    first_found: Request | None = None
+    """The first look that found it, while responses are compared."""
 
 
 class Ledger:
     """The writes since the last audit. Any thread may call its methods."""
 
-    def __init__(self, read_name: str, patience_s: float) -> None:
-        """`patience_s` is how long the result of a look may take. One that never comes is then asked for again."""
+    def __init__(self, read_name: str, patience_s: float, *, compares: bool = False) -> None:
+        """`patience_s` is how long the result of a look may take. One that never comes is then asked for again.
+
+        With `compares`, it learns until the end of the first audit whether the response for a key changes.
+        """
         self.read_name = read_name
         self.finds_anything = False
         """Whether the look for a key that was never written has succeeded, so that no look proves anything."""
+        self.changed_key: str | None = None
+        """A key whose successful response has changed later, so that a success may only mean `pending`."""
+        self.is_complete = True
+        """Whether the latest audit has all the writes of its period, because none had to make room."""
+        self._compares = compares
+        self._dropped_s = -math.inf
+        """When the latest write was sent that had to make room."""
         self._patience_s = patience_s
         self._lock = threading.Lock()
         self._entries: dict[str, _Entry] = {}
@@ -44,9 +57,13 @@ class Ledger:
     def add_write(self, key: str, request: Request) -> None:
         """Record a request that was acknowledged."""
         with self._lock:
-            self._entries[key] = _Entry(Write(key, request, self.read_name), request.ended_s + MIN_BACKOFF_S)
+            # Only an early look can see what a key's response is before a short job is done.
+            due_s = request.ended_s + (0.0 if self._compares else MIN_BACKOFF_S)
+            self._entries[key] = _Entry(Write(key, request, self.read_name), due_s)
             if len(self._entries) > MAX_WRITES:
-                del self._entries[next(iter(self._entries))]
+                # The writes of a running audit stay, because each may be one that is lost.
+                oldest = next(key for key, each in self._entries.items() if not each.is_audited)
+                self._dropped_s = max(self._dropped_s, self._entries.pop(oldest).write.request.sent_s)
 
     def add_read(self, key: str, read: Request) -> None:
         """Record the result of a look for a key."""
@@ -54,6 +71,10 @@ class Ledger:
             self._asked.pop(key, None)
             if (entry := self._entries.get(key)) is None or entry.write.is_kept:
                 return
+            if self._compares and not read.has_failed:
+                first = entry.first_found = entry.first_found or read
+                if (first.status, first.checksum) != (read.status, read.checksum):
+                    self.changed_key = key
             write = entry.write
             is_current = entry.is_audited and read.sent_s >= self._audit_s
             seen_s = write.seen_s if read.has_failed else read.sent_s
@@ -83,8 +104,9 @@ class Ledger:
         """Look again for all writes that were sent since a time, and forget the earlier ones."""
         with self._lock:
             self._audit_s = now_s
+            self.is_complete = self._dropped_s < since_s
             self._entries = {
-                key: _Entry(replace(each.write, last_read=None), now_s, is_audited=True)
+                key: replace(each, write=replace(each.write, last_read=None), due_s=now_s, is_audited=True)
                 for key, each in self._entries.items()
                 if each.write.request.sent_s >= since_s
             }
@@ -97,4 +119,5 @@ class Ledger:
     def end_audit(self) -> None:
         """Forget the writes of the audit."""
         with self._lock:
+            self._compares = False
             self._entries = {key: each for key, each in self._entries.items() if not each.is_audited}

@@ -67,8 +67,11 @@ class Probed:
             state = new  # The probe reports its route before its first sample.
 
         def note_sample(sample: ProbeSample) -> None:
-            key = sample.key if isinstance(sample, KeyedSample) else ""
-            on_sample(key, Request.from_sample(name, sample, state.via))
+            request = Request.from_sample(name, sample, state.via)
+            if isinstance(sample, KeyedSample):
+                on_sample(sample.key, replace(request, checksum=sample.checksum))
+            else:
+                on_sample("", request)
 
         probe = TrafficProbe(
             pace.cluster,
@@ -104,7 +107,7 @@ class ProbeFlow:
         return self.probe.in_flight
 
     def add_keys(self, keys: Sequence[str]) -> None:
-        """Send it once more for each of these keys."""
+        """Send it once more for each of these keys. An empty one stands for a new key, if it has any."""
         self.probe._add_keys(keys)
 
     def stop(self) -> None:

@@ -110,6 +110,7 @@ class Sending:
         self._requests: dict[str, Traffic] = {}
         self._completed: deque[Request] = deque(maxlen=MAX_KEPT)
         self._usual: dict[str, UsualResponses] = {}
+        self._owed: dict[str, float] = {}
 
     @property
     def services(self) -> dict[str, tuple[str, ...]]:
@@ -126,9 +127,31 @@ class Sending:
         """One for each `--eventually`."""
         return [ledger for flow in self._flows.values() for ledger in flow.ledgers]
 
-    async def start(self, requests: Sequence[Traffic], *, skips_unusable: bool = False) -> dict[str, str]:
-        """Start sending requests, and return why any were skipped, by name. Raises FaultError."""
-        pace = replace(self._pace, rate=share_rate(self._pace.rate, requests))
+    @property
+    def reads(self) -> list[str]:
+        """The names of the requests that are safe to send more often."""
+        return [name for name, each in self._requests.items() if each.load is Load.READ]
+
+    @property
+    def infallible(self) -> list[str]:
+        """The names of the commands that have passed while they were cut off from the application."""
+        return [name for name, each in self._flows.items() if isinstance(each, command.Runs) and each.is_infallible]
+
+    def send_more(self, name: str, count: float, max_in_flight: int) -> None:
+        """Send one of `reads` `count` times more, as far as fewer than `max_in_flight` wait. Fractions add up."""
+        if isinstance(flow := self._flows.get(name), probed.ProbeFlow):
+            due, self._owed[name] = divmod(self._owed.get(name, 0.0) + count, 1)
+            if (allowed := min(int(due), max_in_flight - len(flow.in_flight))) > 0:
+                flow.add_keys([""] * allowed)
+
+    async def start(
+        self, requests: Sequence[Traffic], *, skips_unusable: bool = False, cuts_off: bool = False
+    ) -> dict[str, str]:
+        """Start sending requests, and return why any were skipped, by name. Raises FaultError.
+
+        With `cuts_off`, each command also runs once without the application; see `infallible`.
+        """
+        pace = replace(self._pace, rate=share_rate(self._pace.rate, requests), cuts_off=cuts_off)
         skipped = {}
         for name, request in name_requests(requests).items():
             try:

@@ -10,6 +10,7 @@ import contextlib
 import itertools
 import os
 import tempfile
+import zlib
 from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Final
@@ -147,6 +148,7 @@ class GrpcClient:
                 self._idle.append(channel)
             else:
                 channel.close()
+        progress.checksum = zlib.crc32(response)
         if self._codec.is_unhealthy(response):
             raise Failed(Outcome.SERVER_ERROR, "gRPC health status other than SERVING")
         if request.contains and not self._codec.has_texts(response, request.contains):

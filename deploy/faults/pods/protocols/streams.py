@@ -1,7 +1,8 @@
 """Holds a traffic probe's WebSockets or endless responses open with aiohttp, and opens new ones.
 
 A server may close a connection at any time, and the probe then opens another, as a browser's code would. But a
-connection that stays open must keep showing the signs of life that the first one showed.
+new connection must stay open for a moment or deliver something, and one that stays open must keep showing the signs
+of life that the first one showed.
 """
 
 import asyncio
@@ -10,6 +11,7 @@ import enum
 import itertools
 import socket
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
+from http import HTTPStatus
 from typing import Any, Final
 
 import aiohttp
@@ -17,7 +19,7 @@ import aiohttp
 from argosy._base.ip_families import join_host_port
 from argosy._base.tasks import background
 from argosy._diagnosis.traffic.samples import Outcome
-from argosy.deploy.faults.pods.probe_client import KEPT_CONNECTIONS, Failed, Progress, list_headers
+from argosy.deploy.faults.pods.probe_client import KEPT_CONNECTIONS, Failed, Progress, list_headers, read_media_type
 from argosy.deploy.faults.pods.probe_request import KEY, WEBSOCKET, ProbeRequest
 from argosy.deploy.faults.pods.probe_route import Route
 from argosy.deploy.faults.pods.probe_sockets import ProbeSockets
@@ -27,7 +29,12 @@ GREETING_S: Final = 1.0
 """What a server sends so soon after a connection was opened, it may never send again."""
 MAX_OPENINGS: Final = 3
 """How many connections in a row may be closed before they have shown a sign of life."""
-
+STAY_S: Final = 1.0
+"""How long a new connection is watched. A handler that crashes or wants a token closes it sooner."""
+MIN_STAYED: Final = 5
+"""After so many new connections have stayed open, and none has ended by itself, all are expected to stay open."""
+_ORDERLY_CLOSE_CODES: Final = (0, 1000, 1001, 1005, 1012)
+"""None, normal closure, going away, no status and service restart."""
 
 _CLOSING: Final = aiohttp.ClientWSTimeout(ws_close=1.0)
 
@@ -51,6 +58,9 @@ class _Stream:
 
     def __init__(self, texts: Collection[bytes]) -> None:
         self.address = ""
+        self.status = 0
+        self.content_type = ""
+        self.close_code = 0
         self.counts = dict.fromkeys(Sign, 0)
         self.missing = list(texts)
         """The texts of `--contains` that have not arrived yet."""
@@ -68,6 +78,23 @@ class _Stream:
             self._window = self._window[-max(map(len, self.missing)) :] + data  # A text may span chunks.
             self.missing = [each for each in self.missing if each not in self._window]
         self.announce()
+
+    def describe_to(self, progress: Progress) -> None:
+        progress.status, progress.content_type = self.status, self.content_type
+        progress.close_code = self.close_code
+
+    @property
+    def has_served(self) -> bool:
+        """Whether it delivered something before an orderly end. An HTML page that ends is no stream."""
+        is_orderly = self.close_code in _ORDERLY_CLOSE_CODES
+        return bool(self.counts[Sign.MESSAGE]) and is_orderly and self.content_type != "text/html"
+
+    def describe_end(self) -> str:
+        if self.websocket is None:
+            end = " ".join(filter(None, ["HTTP", str(self.status), self.content_type, "ended"]))
+        else:
+            end = f"closed with code {self.close_code}" if self.close_code else "closed"
+        return f"{end} without the text of --contains" if self.missing else f"{end} at once"
 
     def announce(self) -> None:
         self._changed.set()
@@ -101,6 +128,9 @@ class StreamClient:
         self._turns = itertools.cycle([(number, asyncio.Lock()) for number in range(KEPT_CONNECTIONS)])
         self._signs: set[Sign] = set()
         self._learning: asyncio.Task[None] | None = None
+        self._stayed = 0
+        self._may_end = False
+        """Whether it is usual for a new connection to end once it has delivered something."""
 
     async def prepare(self) -> None:
         """Do nothing, because the first connection shows what to expect."""
@@ -111,9 +141,12 @@ class StreamClient:
             return
         for _ in range(MAX_OPENINGS):
             with contextlib.closing(await self._open(progress, progress.request_id)) as stream:
-                if await stream.wait_for(lambda: not stream.missing):
-                    return
-        raise Failed(Outcome.UNEXPECTED, "closed without the text of --contains")
+                stream.describe_to(progress)
+                works = await self._watch_new(stream, progress)
+                stream.describe_to(progress)
+            if works:
+                return
+        raise Failed(Outcome.UNEXPECTED, stream.describe_end())
 
     def close_idle(self) -> None:
         """Close the held connections."""
@@ -125,6 +158,21 @@ class StreamClient:
         self.close_idle()
         if self._learning is not None:
             self._learning.cancel()
+
+    async def _watch_new(self, stream: _Stream, progress: Progress) -> bool:
+        """Return whether a new connection works."""
+        if self._request.contains:
+            return await stream.wait_for(lambda: not stream.missing)
+        stay_s = min(STAY_S, self._timeout_s / (MAX_OPENINGS + 1))
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(stay_s):
+                await stream.wait_for(lambda: not stream.is_open)
+        if stream.is_open:
+            self._stayed += 1
+            progress.watched_s = stay_s
+            return True
+        self._may_end |= stream.has_served and self._stayed < MIN_STAYED
+        return stream.has_served and self._may_end
 
     async def _check_held(self, progress: Progress) -> bool:
         """Wait for a held connection's signs of life. Return False if none can be expected, which proves nothing."""
@@ -144,6 +192,7 @@ class StreamClient:
                 return False
             try:
                 if await stream.await_signs(self._signs):
+                    progress.status, progress.content_type = stream.status, stream.content_type
                     return True
             except asyncio.CancelledError:  # It has timed out, and a client would give up on it now.
                 stream.is_abandoned = True
@@ -208,8 +257,10 @@ class StreamClient:
             stream.websocket = await session.ws_connect(
                 url, headers=headers, autoping=False, timeout=_CLOSING, **options
             )
+            stream.status = HTTPStatus.SWITCHING_PROTOCOLS.value
             if request.body:
-                await stream.websocket.send_str(request.body.decode(errors="replace"))
+                with contextlib.suppress(OSError):  # The reader learns why it is closed.
+                    await stream.websocket.send_str(request.body.decode(errors="replace"))
             return _read_frames(stream.websocket)
         if not request.header("accept"):
             headers = [*(each for each in headers if each[0] != "Accept"), ("Accept", "text/event-stream, */*")]
@@ -217,6 +268,10 @@ class StreamClient:
         response = await session.request(method, url, headers=headers, data=body, allow_redirects=False, **options)
         if response.status >= 300:
             raise _describe_status(response.status)
+        stream.status, stream.content_type = (
+            response.status,
+            read_media_type(response.headers.get("Content-Type", "")),
+        )
         return _read_chunks(response)
 
 
@@ -248,6 +303,8 @@ async def _read(session: aiohttp.ClientSession, messages: AsyncIterator[tuple[Si
                 stream.note(sign, data)
     finally:
         stream.is_open = False
+        if stream.websocket is not None:
+            stream.close_code = int(stream.websocket.close_code or 0)
         async with session:
             if stream.websocket is not None:
                 await stream.websocket.close()

@@ -17,6 +17,7 @@ from argosy._faults.engine.changes.running import Descendants, start_command
 from argosy._faults.engine.traffic.network.client_network import ClientNetwork
 from argosy._faults.engine.traffic.network.cluster_access import cover_file, open_cluster_access, use_cluster_dns
 from argosy._faults.engine.traffic.network.commands import SHOWN_LINES, Order, Run, limit_run_s
+from argosy._faults.engine.traffic.network.cut_off import passes_without_network
 from argosy._faults.engine.traffic.network.routes import Destinations, list_route_hosts
 from argosy._faults.engine.user_code import confine_to_cluster
 from argosy._kube.objects.errors import ApiError
@@ -115,11 +116,15 @@ async def _repeat(order: Order, list_services: Callable[[], Awaitable[tuple[str,
         _report(Run(begun_s := now(), services=services))
         async with start_command(order.words, environment, SHOWN_LINES, timeout_s=limit_run_s(usual_s)) as ended:
             ended_s = now()
+        is_infallible = False
+        # This precedes the report, because the baseline begins with that and would have a gap.
+        if ended.failure is None and order.cuts_off and not passed:
+            is_infallible = await passes_without_network(order.words, environment, limit_run_s(ended_s - begun_s))
         if ended.failure is None:
             usual_s, passed = usual_s or ended_s - begun_s, passed + 1
         if passed <= MAX_TRACED_RUNS:
             services = await list_services()
-        _report(Run(begun_s, ended_s, ended.failure, services))
+        _report(Run(begun_s, ended_s, ended.failure, services, is_infallible=is_infallible))
         await asyncio.sleep(begun_s + MIN_INTERVAL_S - now())
 
 

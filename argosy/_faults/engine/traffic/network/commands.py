@@ -39,6 +39,8 @@ class Order(msgspec.Struct, frozen=True):
     is_repeated: bool
     joined_pid: int | None
     """The host whose network it joins, instead of creating one."""
+    cuts_off: bool = False
+    """Whether a repeated command runs once without a network, after it has first passed."""
 
 
 class Run(msgspec.Struct, frozen=True):
@@ -51,6 +53,8 @@ class Run(msgspec.Struct, frozen=True):
     """The keys of the Services to which this run or an earlier one has connected, directly or through a route."""
     serving_pid: int | None = None
     """The host's PID, if it goes on because a command that runs once has left descendants."""
+    is_infallible: bool = False
+    """Whether the command has also passed without a network, right after this run."""
 
 
 def limit_run_s(usual_s: float | None) -> float:
@@ -62,9 +66,17 @@ class CommandHost:
     """A command that runs in the cluster's network, once or until it is stopped."""
 
     def __init__(
-        self, cluster: str, namespace: str, words: Sequence[str], variables: Mapping[str, str], *, is_repeated: bool
+        self,
+        cluster: str,
+        namespace: str,
+        words: Sequence[str],
+        variables: Mapping[str, str],
+        *,
+        is_repeated: bool,
+        cuts_off: bool = False,
     ) -> None:
-        order = Order(namespace, words, {**os.environ, **variables}, is_repeated, _shared_networks.get(cluster))
+        environment = {**os.environ, **variables}
+        order = Order(namespace, words, environment, is_repeated, _shared_networks.get(cluster), cuts_off)
         self._call = HelperCall(cluster, "run", HOST_MODULE, order=msgspec.to_builtins(order))
 
     def read_runs(self) -> Iterator[Run]:

@@ -119,3 +119,68 @@ def test_a_response_that_is_no_websocket_fails() -> None:
 )
 def test_a_greeting_or_a_flurry_promises_no_further_messages(times_s: list[float], is_steady: bool) -> None:
     assert streams.are_steady(times_s, 10.0) is is_steady
+
+
+@pytest.mark.parametrize(
+    ("greeting", "code", "error"),
+    [("", 1008, "closed with code 1008 at once"), ("hi", 1011, "closed with code 1011 at once"), ("hi", 1000, "")],
+)
+def test_a_websocket_that_closes_at_once_must_have_served(greeting: str, code: int, error: str) -> None:
+    async def close(request: web.BaseRequest) -> web.StreamResponse:
+        await (response := web.WebSocketResponse()).prepare(request)
+        if greeting:
+            await response.send_str(greeting)
+        await response.close(code=code)
+        return response
+
+    with serve_http(close) as port:
+        sample = probe("WS pod/web/", port, bool, connections="new")[0]
+    assert (sample.error, sample.status, sample.close_code) == (error, 101, code)
+
+
+@pytest.mark.parametrize(
+    ("media_type", "body", "outcome"),
+    [
+        ("text/event-stream", "data: 1", Outcome.OK),
+        ("text/event-stream", "", Outcome.UNEXPECTED),
+        ("text/html", "<h1>Sorry</h1>", Outcome.UNEXPECTED),
+    ],
+)
+def test_a_stream_that_ends_at_once_must_have_served(media_type: str, body: str, outcome: Outcome) -> None:
+    async def respond(_: web.BaseRequest) -> web.Response:
+        return web.Response(text=body, content_type=media_type)
+
+    with serve_http(respond) as port:
+        sample = probe("STREAM pod/web/", port, bool, connections="new")[0]
+    assert (sample.outcome, sample.status, sample.content_type) == (outcome, 200, media_type)
+
+
+def test_a_silent_stream_works_until_it_begins_to_end_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(streams, "STAY_S", 0.2)
+    is_broken = threading.Event()
+
+    async def respond(request: web.BaseRequest) -> web.StreamResponse:
+        if is_broken.is_set():
+            return web.Response(text="sorry")
+        await web.StreamResponse().prepare(request)
+        return await asyncio.Future()
+
+    def is_done(found: list[ProbeSample]) -> bool:
+        if len(found) >= streams.MIN_STAYED:
+            is_broken.set()
+        return bool(found[-1].error) or len(found) > 500
+
+    with serve_http(respond) as port:
+        samples = probe("STREAM pod/web/", port, is_done, connections="new")
+    assert not any(each.error for each in samples[: streams.MIN_STAYED])
+    assert "HTTP 200 text/plain ended at once" in {each.error for each in samples}
+
+
+def test_extra_requests_are_sent_beside_the_steady_ones() -> None:
+    async def respond(request: web.BaseRequest) -> web.Response:
+        return web.Response(text=request.path)
+
+    with serve_http(respond) as port:
+        extra = deque([""] * 3)
+        samples = probe("pod/web/{key}", port, bool, interval_s=3600.0, extra_keys=extra)
+    assert len({each.checksum for each in samples}) == 4

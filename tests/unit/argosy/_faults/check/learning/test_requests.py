@@ -10,6 +10,7 @@ import pytest
 from argosy._diagnosis.pod_facts import OpenConnections, PodFacts
 from argosy._diagnosis.traffic.samples import Outcome, Via
 from argosy._faults.check.judging.reach import Reach, doubt_idle_dependencies, list_dead_routes, list_doubts
+from argosy._faults.check.learning.default_requests import list_candidates
 from argosy._faults.check.learning.request_search import RequestSearch
 from argosy._faults.engine.application.groups import group_pods
 from argosy._faults.engine.application.topology import Topology
@@ -145,3 +146,18 @@ def test_each_request_must_reach_the_application() -> None:
     assert not doubt("/", sample={"via": Via.PROXY, "pod": ""})
     assert "reaches no pod of the application" in doubt("/", [DB])
     assert not doubt("/", [DB], facts={"api-0": PodFacts(open_connections=(OpenConnections("10.96.0.5", 80, 1),))})
+
+
+@pytest.mark.parametrize(
+    ("port", "is_tried"),
+    [
+        ({"port": 80}, True),
+        ({"port": 4222}, False),
+        ({"port": 7000, "name": "tcp-redis"}, False),
+        ({"port": 9092, "name": "http"}, True),
+        ({"port": 53, "protocol": "UDP"}, False),
+    ],
+)
+def test_http_is_not_sent_to_a_port_of_another_protocol(port: dict, is_tried: bool) -> None:
+    (exposed := service("api"))["spec"]["ports"] = [port]
+    assert any(list_candidates(group_pods([pod(API)]), [exposed], [])) is is_tried

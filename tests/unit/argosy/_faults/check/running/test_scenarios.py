@@ -63,7 +63,7 @@ class FakeTraffic:
     """Ten requests a second, which fail when `fails` says so."""
 
     slack_s = 0.0
-    ledgers = ()
+    ledgers = reads = ()
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.now, self.start_s, self.fails = now, now(), lambda sent_s: False

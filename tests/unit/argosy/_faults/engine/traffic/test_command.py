@@ -10,7 +10,7 @@ from argosy._faults.engine.causes.explain import build_scene
 from argosy._faults.engine.changes.running import Failure
 from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.judges.requests import is_quiet
-from argosy._faults.engine.traffic.command import _Runs
+from argosy._faults.engine.traffic.command import Runs
 from argosy._faults.engine.traffic.network.commands import Run
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
@@ -61,6 +61,6 @@ def test_a_command_that_never_ends_is_not_waited_for_twice(has_timed_out: bool, 
     failure = Failure("was stopped: at last", "its: output", has_timed_out)
     host = SimpleNamespace(read_runs=lambda: [Run(0.0), Run(0.0, 600.0, failure)], stop=list)
     samples: list[Request] = []
-    (runs := _Runs(host, NAME, samples.append)).stop()
+    (runs := Runs(host, NAME, samples.append)).stop()
     assert runs.slack_s == slack_s
     assert [(each.error, each.output) for each in samples] == [(failure.ending, failure.output)]

@@ -1,10 +1,13 @@
 """Test `--eventually` from its text to the cause of a lost write."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 from argosy._faults.engine.evidence import Dependency, Exit, Write
+from argosy._faults.engine.traffic.eventually import _Reader
+from argosy._faults.engine.traffic.interface import Pace
 from argosy._faults.engine.traffic.ledger import MAX_ASKED, Ledger
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy.deploy.faults.fault import FaultError
@@ -93,3 +96,37 @@ def test_a_starting_pod_or_a_stuck_worker_is_told_from_a_pod_that_ended() -> Non
 def test_looks_that_a_busy_machine_has_held_up_prove_no_loss() -> None:
     assert explain("rollout", lose(101.0, "timed out"), is_overloaded=True) == ("inconclusive", [])
     assert explain("rollout", replace(lose(101.0), last_read=None)) == ("inconclusive", [])
+
+
+@pytest.mark.parametrize(("later", "changed_key"), [(1, None), (2, "7")])
+def test_the_first_audit_learns_whether_a_response_changes(later: int, changed_key: str | None) -> None:
+    ledger = Ledger(READ, patience_s=60.0, compares=True)
+    ledger.add_write("7", request(WRITE, 1.0, 0.1))
+    assert ledger.take_due(1.1) == ["7"]
+    ledger.add_read("7", replace(request(READ, 1.2, 0.1), checksum=1))
+    ledger.begin_audit(since_s=0.0, now_s=8.0)
+    ledger.add_read("7", replace(request(READ, 8.5, 0.1), checksum=later))
+    assert ledger.changed_key == changed_key
+
+
+@pytest.mark.parametrize(("since_s", "is_complete"), [(1.0, False), (2.0, True)])
+def test_an_audit_knows_if_its_writes_had_to_make_room(
+    since_s: float, is_complete: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("argosy._faults.engine.traffic.ledger.MAX_WRITES", 2)
+    ledger = Ledger(READ, patience_s=60.0)
+    for number in (1, 2, 3):
+        ledger.add_write(str(number), request(WRITE, number, 0.1))
+    ledger.begin_audit(since_s, now_s=8.0)
+    ledger.add_write("4", request(WRITE, 9.0, 0.1))
+    assert ([each.key for each in ledger.list_audited()], ledger.is_complete) == (["2", "3"], is_complete)
+
+
+@pytest.mark.parametrize(("status", "is_kept"), [(200, True), (202, False)])
+def test_a_202_does_not_show_that_the_work_is_done(status: int, is_kept: bool) -> None:
+    reader = _Reader(read := Mock(), Pace("test", "default", 1.0, 1.0))
+    reader.ledger.add_write("7", request(WRITE, 1.0, 0.1))
+    reader.ledger.begin_audit(since_s=0.0, now_s=2.0)
+    on_sample = read.start_with_keys.call_args.args[2]
+    on_sample("7", replace(request(READ, 3.0, 0.1), status=status))
+    assert [each.is_kept for each in reader.ledger.list_audited()] == [is_kept]
