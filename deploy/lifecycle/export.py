@@ -6,6 +6,7 @@ can hold Secrets. Symlinks are not followed, because a pod can write to its node
 
 import contextlib
 import gzip
+import io
 import itertools
 import json
 import os
@@ -16,7 +17,7 @@ import stat
 import subprocess
 import zlib
 from collections.abc import Callable, Iterator, Mapping
-from typing import BinaryIO, Final
+from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._base.logs.reading import POSSIBLE_LOSS_NOTICE
@@ -103,7 +104,7 @@ def _copy(layout: Layout, source: str, folder: str, place: str) -> int:
     return copied
 
 
-def _open_log(path: str, stack: contextlib.ExitStack) -> tuple[BinaryIO, int] | None:
+def _open_log(path: str, stack: contextlib.ExitStack) -> tuple[io.BufferedReader, int] | None:
     """Return an open log and its size, or None if it is not a regular file or was rotated away."""
     try:
         found = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
@@ -113,7 +114,7 @@ def _open_log(path: str, stack: contextlib.ExitStack) -> tuple[BinaryIO, int] | 
     return (reader, status.st_size) if stat.S_ISREG(status.st_mode) else None
 
 
-def _copy_file(reader: BinaryIO, size_bytes: int, target: str) -> None:
+def _copy_file(reader: io.BufferedReader, size_bytes: int, target: str) -> None:
     """Copy and redact a log, which had this size when it was opened."""
     with open(target, "wb", opener=private_files.private_opener) as writer:
         if not target.endswith(".gz"):
