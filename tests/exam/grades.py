@@ -14,6 +14,7 @@ class Grade(StrEnum):
     """How well the check did in one case."""
 
     RIGHT_CAUSE = "right cause"
+    REFUSED = "rightly refused"
     CAUGHT_OTHERWISE = "caught otherwise"
     INCONCLUSIVE = "inconclusive"
     MISSED = "missed"
@@ -21,9 +22,11 @@ class Grade(StrEnum):
     FAILED = "failed"
 
 
-OF_MISTAKES = (Grade.RIGHT_CAUSE, Grade.CAUGHT_OTHERWISE, Grade.INCONCLUSIVE, Grade.MISSED)
+OF_MISTAKES = (Grade.RIGHT_CAUSE, Grade.REFUSED, Grade.CAUGHT_OTHERWISE, Grade.INCONCLUSIVE, Grade.MISSED)
 OF_APPLICATIONS = (Grade.PASSED, Grade.INCONCLUSIVE, Grade.FAILED)
-GOOD = (Grade.RIGHT_CAUSE, Grade.PASSED)
+GOOD = (Grade.RIGHT_CAUSE, Grade.REFUSED, Grade.PASSED)
+NO_VERDICT = "no-verdict"
+"""What a mistake finds if the application never works, so that the check must refuse to judge it."""
 
 
 def list_findings(case: Case, result: Result) -> set[Finding]:
@@ -42,6 +45,8 @@ def grade(case: Case, result: Result) -> Grade:
         if found or verdict == "failed":
             return Grade.FAILED
         return Grade.PASSED if verdict == "passed" else Grade.INCONCLUSIVE
+    if verdict == "inconclusive" and result["doubts"] and [each.rule for each in case.expected] == [NO_VERDICT]:
+        return Grade.REFUSED
     # The check leaves out a risk that a scenario has shown as a failure.
     if all(each in found or each._replace(is_risk=False) in found for each in case.expected):
         return Grade.RIGHT_CAUSE

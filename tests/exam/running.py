@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 
+from argosy._faults.check.reporting.saved_run import SUFFIX
 from tests.exam import inputs
 from tests.exam.cases import HERE, Case
 from tests.exam.images import ARGOSY
@@ -86,7 +87,7 @@ class Runs:
         # With further flags, the run is not the case's own.
         if result.get("saved") and not self._flags:
             SAVED.mkdir(exist_ok=True)
-            shutil.copyfile(directory / result["saved"], SAVED / f"{case.name}.run")
+            shutil.copyfile(directory / result["saved"], SAVED / f"{case.name}{SUFFIX}")
         record = Record(digest, round(wall_s, 1), result)
         (directory / "record.json").write_bytes(msgspec.json.format(msgspec.json.encode(record)))
         return record

@@ -104,10 +104,13 @@ class Course:
         )
         steps = parse_steps(options.steps, options.step_until, options.trust_steps)
         targets = installed.targets if installed else options.targets
-        bench = await open_bench(stack, settings, targets, steps, logbook, stop, progress)
+        namespaces = installed.namespaces if installed else ()
+        bench = await open_bench(stack, settings, targets, steps, logbook, stop, progress, namespaces)
+        begun_s = self.shared.logbook.started_s if installed else bench.now()
         sent = fill_requests(options, installed.values) if installed else options
         wishes = Wishes(sent.parsed_requests, bool(sent.requests), sent.headers, sent.optional, sent.singletons)
         baseline, health_requests = await run_baseline(bench, wishes, logbook)
+        bench.observer.calm.add_installation(begun_s, bench.calm_s)
         await complete_topology(bench)
         return Attempts(bench, self.shared, baseline, health_requests)
 

@@ -64,6 +64,7 @@ class Planned:
 
 
 SCENARIOS: Final = {name: Planned(name) for name in _CATALOG}
+WITHOUT_FAULTS: Final = next(each for each in SCENARIOS.values() if each.scenario.subject is Subject.CLUSTER)
 
 
 def parse_planned(text: str) -> Planned:
@@ -83,6 +84,7 @@ def list_applicable(topology: Topology, steps: int) -> list[Planned]:
         Subject.PLACE: [""] if topology.components else [],
         Subject.APPLICATION: [""] if topology.clients else [],
         Subject.STEP: [str(number + 1) for number in range(steps)],
+        Subject.CLUSTER: [],
     }
     kinds = (each for each in SCENARIOS.values() if each.scenario.applies(topology))
     planned = [replace(each, subject=name) for each in kinds for name in subjects[each.scenario.subject]]

@@ -108,7 +108,8 @@ class CheckResult(msgspec.Struct):
     `patch_file` is its path. `risks` are the weaknesses that no scenario has shown, which count
     as failures if `is_strict`. `stand_ins` lists what the temporary cluster has provided in place of production's.
     `evidence` is the directory with the logs of an application that did not work, and `kept` the cluster of `--keep`.
-    `saved` is the file with all that was observed, which `argosy judge` reads.
+    `saved` is the file with all that was observed, which `argosy judge` reads. `excused` is the harm between the
+    scenarios that did not count.
     """
 
     target: str
@@ -135,6 +136,7 @@ class CheckResult(msgspec.Struct):
     evidence: str = ""
     kept: str = ""
     saved: str = ""
+    excused: list[Excused] = []
 
     def note(self, text: str) -> None:
         """Add a note, unless the result has it already."""

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
+from argosy._faults.engine.account.allowances import Allower
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.changes.runner import ChangeAction
@@ -38,6 +39,8 @@ class Subject(Enum):
     """Once, without a subject."""
     STEP = auto()
     """Once for each of the user's steps, by its number."""
+    CLUSTER = auto()
+    """Last on each cluster, whatever `--only` says."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +56,10 @@ class Scenario:
     """Scenarios run from the lowest to the highest. `disturbances/catalog.py` gives the reasons for their order."""
     action: Callable[[Bench, Evidence], Awaitable[None]]
     """Disturbs the application, and fills in the evidence. It may raise `NotCovered`."""
-    judges: tuple[Judge, ...]
+    allowers: tuple[Allower, ...] = ()
+    """Return the allowances for the harm that it may rightly do. Any other harm is a finding."""
+    judges: tuple[Judge, ...] = ()
+    """Say what a run has shown, whether it proves enough, and which risks it reveals."""
     precondition: Callable[[Bench, Evidence], str | None] = lambda _bench, _evidence: None
     """Returns why the scenario does not apply, or None if it does."""
     applies: Callable[[Topology], object] = lambda _topology: True

@@ -34,6 +34,8 @@ class Category(StrEnum):
     """Something that the application relies on does not work for a while. Pods that restart are then replaced."""
     EXPERIMENT = "experiment"
     """A search for risks. Only its own judges are asked, because the application need not come through it."""
+    CALM = "calm"
+    """The time before, between and after the other scenarios."""
 
 
 @dataclass(frozen=True)
@@ -57,6 +59,8 @@ class Outage:
     fails_lookups: bool = False
     replaces_pods: bool = False
     """Whether the dependency's pods are replaced, so that clients may notice only after their return."""
+    starts_pods: bool = False
+    """Whether pods of the application start meanwhile, which must serve afterwards."""
 
 
 NO_OUTAGE: Final = Outage("was down")
@@ -75,7 +79,11 @@ class Symptom(StrEnum):
     LASTING_ERRORS = "lasting-errors"
     """Requests still failed or waited after Kubernetes had noticed a loss, or after a dependency had returned."""
     RESTARTS = "restarts"
-    """A container restarted while a dependency or DNS was at fault."""
+    """A container ended, or a process was killed for lack of memory."""
+    UNREADY = "unready"
+    FAILED_JOB = "failed-job"
+    LOST_DATA = "lost-data"
+    """The application no longer works with a dependency whose pods were replaced."""
     NEEDS_OPTIONAL = "needs-optional"
     """Requests failed without a dependency that the user marked as optional."""
     NOT_SERVING = "not-serving"
@@ -151,6 +159,37 @@ class Exchange:
     """On how many long-lived connections they did. Such a connection may belong to a thread of its own."""
 
 
+@dataclass(frozen=True)
+class FailedJob:
+    """A Job that Kubernetes has given up."""
+
+    workload: str
+    """The Job, or its CronJob."""
+    at_s: float
+    text: str
+
+
+@dataclass(frozen=True)
+class Aftermath:
+    """The time after a loss or an outage in which errors may still show."""
+
+    since_s: float
+    until_s: float
+    workloads: Collection[str]
+    """Those that the fault could reach."""
+    may_exit: Collection[str]
+
+
+@dataclass(frozen=True)
+class Period:
+    """A time in which the check did nothing to the application."""
+
+    begun_s: float
+    ended_s: float
+    is_installation: bool = False
+    aftermath: Aftermath | None = None
+
+
 @dataclass
 class Evidence:
     """All that is known about one run of one scenario. Judges only read it."""
@@ -173,6 +212,8 @@ class Evidence:
     """The pods that the scenario replaced, removed, killed or cut off, or whose dependency was at fault."""
     fault_s: float = 0.0
     """When the change or the fault began."""
+    effective_s: float | None = None
+    """When a fault that is held was in effect everywhere."""
     healed_s: float = 0.0
     """When the change was over, or the fault was healed."""
     ended_s: float = 0.0
@@ -206,7 +247,15 @@ class Evidence:
     own: Any = None
     """What only this scenario observes, in the type that its `Scenario.facts` names. Read it with `read_own`."""
 
+    periods: Sequence[Period] = ()
+    """If the run is about the time without faults, the parts of it between `fault_s` and `ended_s`."""
+
     # The check adds these afterwards.
+    targets: Collection[str] = ()
+    """The workloads whose dependencies are known."""
+    failed_jobs: Sequence[FailedJob] = ()
+    busy: Sequence[tuple[float, float]] = ()
+    """When this machine was overloaded or stood still."""
     requests: Sequence[Request] = ()
     """The requests from shortly before `fault_s` until `ended_s`, in the order in which they were sent."""
     request_timeout_s: float = 0.0
@@ -262,9 +311,19 @@ class Evidence:
         return self.category is Category.CHANGE and bool(self.lost_nodes)
 
     @property
+    def is_change(self) -> bool:
+        """Whether it was something that somebody does on purpose, and that should lose no request."""
+        return self.category in (Category.CHANGE, Category.STEP)
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether a drain could not even begin, which the objects alone prove."""
+        return self.stuck is not None and self.is_drain and not self.hit
+
+    @property
     def unhindered_s(self) -> float:
         """Since when no fault has kept a container from running."""
-        return self.fault_s if self.category in (Category.CHANGE, Category.STEP) else self.healed_s
+        return self.fault_s if self.is_change else self.healed_s
 
     def is_lone_backend(self, workload: str) -> bool:
         """Return whether a workload is the only pod of a dependency, and gets no requests from the check itself."""
@@ -276,7 +335,7 @@ class Evidence:
         until_s = until_s or self.ended_s
         if since_s:
             return [each for each in self.requests if since_s <= each.sent_s <= until_s]
-        return [each for each in self.requests if is_since(each, self.fault_s) and each.sent_s <= until_s]
+        return [each for each in self.requests if each.ended_s >= self.fault_s and each.sent_s <= until_s]
 
     def list_hit_workloads(self) -> set[str]:
         """Return the workloads of the pods that were hit, and those of the dependency if it is in the namespace."""
@@ -313,6 +372,15 @@ class Failure:
     is_lasting: bool = False
     """Whether it was watched for so long that a moment of load cannot explain it."""
     writes: Sequence[Write] = ()
+    exits: Mapping[str, Exit] = field(default_factory=dict)
+    """The first end that counts in each of its pods."""
+    workload: str = ""
+    """The one that it is about, if it is about just one."""
+
+    @property
+    def size(self) -> int:
+        """How many keys, requests or pods it concerns."""
+        return len(self.writes or self.requests or self.pods) or 1
 
 
 def is_since(request: Request, since_s: float) -> bool:

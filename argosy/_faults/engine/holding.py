@@ -110,7 +110,7 @@ async def hold_outage(
     await bench.read_facts(evidence)
     evidence.fault_s = bench.now()
     async with bench.inject(*faults) as handles:
-        begun_s = bench.now()
+        evidence.effective_s = begun_s = bench.now()
         if resets:
             async with bench.inject(*resets):
                 await bench.sleep(RESET_S)

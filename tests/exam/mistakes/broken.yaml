@@ -1,7 +1,7 @@
 # Applications that do not work even without a fault. Any short scenario will do, because none may lead to a pass.
 misspelled-secret:
   about: The pods misspell the name of the chart's own Secret, so they could not start in production.
-  finds: [new-pod-cannot-start]
+  finds: [no-verdict]
   apps:
     go:
       only: [scale-down:front]
@@ -15,13 +15,13 @@ misspelled-secret:
             {apiVersion: v1, kind: Secret, metadata: {name: token}, stringData: {token: example-only}}
 requests-500-cpus:
   about: The pods request 500 CPUs instead of 500m.
-  finds: [no-node-for-pod]
+  finds: [request-exceeds-any-machine]
   only: [scale-down:front]
   container: {resources: {requests: {cpu: "500"}}}
   apps: {go: {}}
 job-has-failed:
   about: A Job of the chart fails.
-  finds: [crashes job/seed]
+  finds: [job-fails job/seed]
   values:
     objects:
       seed: |
@@ -46,7 +46,7 @@ worker-crashes:
   apps: {ruby: {}}
 route-is-down:
   about: The only route returns 503, and the user's command ignores the status.
-  finds: [fails-without-faults]
+  finds: [no-verdict]
   requests: ["--traffic=curl --silent http://app.example.com/items"]
   options: [--recovery-timeout=10s, --timeout=5s]
   only: [scale-down]
@@ -55,7 +55,7 @@ route-is-down:
   apps: {php: {}}
 connection-closes-at-once:
   about: The server ends every WebSocket or stream as soon as it has begun.
-  finds: [fails-without-faults]
+  finds: [no-verdict]
   only: [scale-down]
   options: [--recovery-timeout=10s, --timeout=5s]
   apps:

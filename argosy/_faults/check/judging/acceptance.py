@@ -12,7 +12,6 @@ from argosy._faults.check.judging.keys import Key
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Cause, Symptom
 from argosy._faults.report.ids import digest, is_id
-from argosy._faults.report.model import Outcome
 
 FIRST_REASON: Final = "Not fixed yet."
 _PLAIN_YAML: Final = re.compile(r"[a-z][\w ./-]*", re.ASCII)
@@ -86,14 +85,6 @@ class Policy:
     def accepts_finding(self, attempt: Attempt, finding: Finding) -> bool:
         """Return whether all keys of a finding are accepted."""
         return all(self.find(Spellings.of_finding(attempt, finding, key)) for key in finding.by_key)
-
-    def accepts_attempt(self, attempt: Attempt) -> bool:
-        """Return whether it has failed, and all its findings are accepted."""
-        return bool(attempt.findings) and all(self.accepts_finding(attempt, each) for each in attempt.findings)
-
-    def decide(self, attempt: Attempt) -> Outcome:
-        """Return the outcome that the user gets to see."""
-        return "accepted" if self.accepts_attempt(attempt) else attempt.outcome
 
     def list_outdated(self, seen: Sequence[Spellings], *, is_complete: bool) -> Iterator[str]:
         """Yield a warning for each acceptance that is too wide or has expired, or that a whole run did not need."""

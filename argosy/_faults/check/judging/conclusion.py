@@ -3,15 +3,19 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from argosy._diagnosis.traffic.scene import group
 from argosy._faults.check.judging import coverage, patches
 from argosy._faults.check.judging.acceptance import Policy, Spellings
-from argosy._faults.check.judging.attempts import Finding
+from argosy._faults.check.judging.attempts import Attempt, Finding
 from argosy._faults.check.judging.keys import Key, join_names
-from argosy._faults.check.judging.records import Record, TrialResult, list_records
+from argosy._faults.check.judging.records import Record, TrialResult, list_records, list_shown
 from argosy._faults.check.judging.risks import drop_reported, find_risks_of_version
 from argosy._faults.check.logbook import Logbook
-from argosy._faults.check.result import CheckFinding, CheckResult, CheckRisk, ScenarioResult
-from argosy._faults.engine.causes.facts import list_facts
+from argosy._faults.check.planning import WITHOUT_FAULTS
+from argosy._faults.check.result import CheckFinding, CheckResult, CheckRisk, Excused, ScenarioResult
+from argosy._faults.engine.account.allowances import Effect
+from argosy._faults.engine.account.harms import Kind
+from argosy._faults.engine.causes.facts import list_facts, read_output
 from argosy._faults.engine.evidence import Cause, Fix
 from argosy._faults.engine.needs import measure_needs
 
@@ -33,10 +37,11 @@ class Conclusion:
 
 def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
     """Judge all runs of a check."""
-    records, versions = list_records(logbook), logbook.versions
+    every, versions = list_records(logbook, policy.accepts_finding), logbook.versions
+    records = list_shown(every, logbook.only)
     found = [
         *(find_risks_of_version(versions[-1]) if versions else ()),
-        *(one for each in records for one in each.attempt.risks),
+        *(one for each in every for one in each.attempt.risks),
     ]
     found = list({Key.of_risk(each): each for each in found}.values())
     risks = drop_reported(found, [cause for each in records for one in each.attempt.findings for cause in one.causes])
@@ -64,6 +69,7 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
         stand_ins=logbook.stand_ins,
         evidence=logbook.evidence,
         kept=logbook.kept,
+        excused=_list_excused([each.attempt for each in every if each.planned == WITHOUT_FAULTS], policy),
     )
     seen = [Spellings.of_risk(each) for each in found]
     for attempt in (each.attempt for each in records):
@@ -84,10 +90,36 @@ def _build_scenario(logbook: Logbook, record: Record, policy: Policy) -> Scenari
     attempt, planned = record.attempt, record.planned
     findings = [_build_finding(record, *each, policy) for each in zip(attempt.findings, record.trials, strict=True)]
     version = logbook.versions[attempt.run.version].name if logbook.versions else ""
-    outcome = policy.decide(attempt)
+    excused = _list_excused([attempt], policy)
     return ScenarioResult(
-        planned.name, attempt.run.subject, outcome, attempt.text, findings, planned.scenario.goal, version
+        planned.name,
+        attempt.run.subject,
+        attempt.outcome,
+        attempt.text,
+        findings,
+        planned.scenario.goal,
+        version,
+        excused,
     )
+
+
+def _list_excused(attempts: Sequence[Attempt], policy: Policy) -> list[Excused]:
+    claims = (claim for each in attempts for claim in each.account.claimed)
+    harms = [
+        (one.rule, each) for one, own in claims for each in own if one.rule.effect in (Effect.EXCUSED, Effect.RISK)
+    ]
+    excused = []
+    for (rule, kind), same in group(harms, lambda pair: (pair[0], pair[1].kind)).items():
+        excused.append(
+            Excused(str(rule), rule.reason, kind.value, len(same), sorted({each.pod for _, each in same} - {""}))
+        )
+    for finding in (each for one in attempts for each in one.findings if policy.accepts_finding(one, each)):
+        failure, reason = finding.failure, f"you have accepted {join_names(finding.by_key)}"
+        harm = Kind.LOST_KEY if failure.writes else Kind.FAILED_REQUEST if failure.requests else failure.symptom
+        count = failure.size - (finding.rest.failure.size if finding.rest else 0)
+        pods = sorted({*failure.pods, *(each.pod for each in failure.requests)} - {""})
+        excused.append(Excused("accepted", reason, harm.value, count, pods))
+    return excused
 
 
 def _build_finding(record: Record, finding: Finding, trial: TrialResult, policy: Policy) -> CheckFinding:
@@ -109,6 +141,7 @@ def _build_finding(record: Record, finding: Finding, trial: TrialResult, policy:
         is_accepted=policy.accepts_finding(record.attempt, finding),
         replay=record.decision.replay,
         names=list(map(str, finding.by_key)),
+        output=read_output(failure.requests),
     )
 
 
@@ -123,7 +156,7 @@ def _build_risk(risk: Cause, policy: Policy) -> CheckRisk:
 def _tabulate_needs(records: Sequence[Record]) -> dict[str, dict[str, dict[str, str]]]:
     needs: dict[str, dict[str, dict[str, str]]] = {}
     for attempt in (each.attempt for each in records if each.planned.scenario.teaches):
-        if (evidence := attempt.evidence) and attempt.outcome in ("passed", "failed"):
+        if (evidence := attempt.evidence) and attempt.is_decided:
             for name, need in measure_needs(evidence).items():
                 needs.setdefault(name, {}).setdefault(evidence.subject, {})[evidence.kind] = need.text
     return needs

@@ -7,7 +7,7 @@ from argosy._faults.check.judging.records import Record, list_lessons
 from argosy._faults.check.logbook import Logbook, Reason
 from argosy._faults.check.planning import Planned, selects
 from argosy._faults.engine.application.topology import Topology
-from argosy._faults.engine.evidence import Category, Evidence, Exit, PodTimeline
+from argosy._faults.engine.evidence import Category, Evidence
 from argosy._faults.engine.judges.workers import list_thinned
 from argosy._faults.engine.learnt import Lesson
 from argosy._kube.objects import meta
@@ -20,7 +20,6 @@ def list_doubts(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
     if logbook.is_finished:
         first = logbook.versions[0]
         doubts += list_unrun(first.topology, records, logbook.only)
-        doubts += list_crashes(first.topology, records)
         unused = sorted(each.dependency for each in list_lessons(records) if each.lesson is Lesson.UNUSED)
         doubts += doubt_idle_dependencies(logbook.requests, first.health_requests, unused)
     if logbook.is_interrupted:
@@ -85,41 +84,9 @@ def list_unrun(topology: Topology, records: Sequence[Record], only: Sequence[Pla
             yield f"--only {wanted} could not run: {own[0].attempt.text}"
 
 
-def list_crashes(topology: Topology, records: Sequence[Record]) -> list[str]:
-    """Return a doubt for each workload that crashed during a change which had passed, and which cannot explain that.
-
-    A workload with a dependency may exit when the change replaces that, and a busy machine fails liveness probes.
-    """
-    independent = set(topology.targets) - {user for each in topology.dependencies for user in each.users}
-    passed = (each.attempt.evidence for each in records if each.attempt.outcome == "passed")
-    found: dict[str, str] = {}
-    for run in (each for each in passed if each and each.category is Category.CHANGE):
-        # The members of a database depend on each other.
-        hit = {
-            each.workload for each in run.pods if each.name in run.hit and not each.workload.startswith("deployment/")
-        }
-        found |= {
-            pod.workload: f"{pod.workload} crashes although nothing disturbs it: container {end.container} of pod "
-            f"{pod.name} exited with code {end.code} during {run.kind}; fix that first"
-            for pod in run.pods
-            for end in pod.exits
-            if pod.workload in independent - hit and _is_crash(run, pod, end)
-        }
-    return list(found.values())
-
-
-def _is_crash(run: Evidence, pod: PodTimeline, end: Exit) -> bool:
-    """Return whether a container of a ready pod failed during a run, and not just because the machine was busy."""
-    if not end.code or end.at_s < run.fault_s or (end.failed_probe and run.is_overloaded):
-        return False
-    # Only a restart tells a crash from a deletion, because exits are dated in whole seconds.
-    is_restarted = any(name == end.container and at_s >= end.at_s for at_s, name in pod.starts)
-    return is_restarted and pod.was_ready(end.at_s - 1.0)
-
-
 def list_untested(topology: Topology, records: Sequence[Record]) -> list[str]:
     """Return a line for each of the target's workloads that no scenario has tested, or not in every way."""
-    decided = (each for each in records if each.attempt.outcome in ("passed", "failed"))
+    decided = (each for each in records if each.attempt.is_decided)
     seen = [(each.planned.scenario, each.attempt.evidence) for each in decided if each.attempt.evidence]
     runs = [run for _, run in seen]
     tested = {workload for scenario, run in seen for workload in scenario.list_tested(run)}

@@ -56,7 +56,9 @@ def sort_causes(
 
 
 def _list_harmed(planned: Planned, evidence: Evidence, failure: Failure) -> list[str]:
-    """Return the workload that the scenario acted on, or else those whose requests or pods have failed."""
+    """Return the workload that failed or that the scenario acted on, or else those of the requests or pods."""
+    if failure.workload:
+        return [failure.workload]
     if planned.scenario.subject in (Subject.WORKLOAD, Subject.COMPONENT):
         return [evidence.subject]
     requests = (*failure.requests, *(each.request for each in failure.writes))

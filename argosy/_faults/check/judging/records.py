@@ -1,16 +1,19 @@
 """Puts each scenario's outcome together with the runs behind it, and says what its trials and outages have shown."""
 
-from collections.abc import Sequence, Set
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, replace
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from argosy._diagnosis.traffic.scene import group
-from argosy._faults.check.judging.attempts import Attempt, Finding, assess, settle
+from argosy._faults.check.judging.attempts import Accepts, Attempt, Finding, accept_nothing, assess, settle
 from argosy._faults.check.judging.keys import Key
 from argosy._faults.check.logbook import Decision, Logbook, Run, Tried
-from argosy._faults.check.planning import SCENARIOS, Planned
+from argosy._faults.check.planning import SCENARIOS, WITHOUT_FAULTS, Planned
 from argosy._faults.engine import needs
+from argosy._faults.engine.evidence import Evidence, Failure, Symptom
 from argosy._faults.engine.learnt import Fact
+
+_WORST_FIRST: Final = ("failed", "inconclusive", "accepted", "passed", "not covered")
 
 
 class TrialResult(NamedTuple):
@@ -42,30 +45,60 @@ class Record:
         return f"{self.planned.name} {self.attempt.run.subject}".strip()
 
 
-def list_records(logbook: Logbook) -> list[Record]:
+def list_records(logbook: Logbook, accepts: Accepts = accept_nothing) -> list[Record]:
     """Return the records of a check that is over, in the order of its plan."""
     relapses = {each.run: each for each in logbook.relapses}
     attempts = [assess(run, relapses.get(number)) for number, run in enumerate(logbook.runs)]
     decisions = sorted(logbook.decisions, key=lambda each: logbook.plan.index(each.planned))
-    alone = (settle([attempts[at] for at in each.runs], set(), each.control) for each in decisions if each.runs)
+    alone = (
+        settle([attempts[at] for at in each.runs], set(), each.control, accepts) for each in decisions if each.runs
+    )
     confirmed = {key for each in alone for key in each.keys}
     tried = {(each.failed, each.patch): each for each in logbook.trials}
     records: list[Record] = []
     for decision in decisions:
         runs = [attempts[at] for at in decision.runs]
-        record = build_record(decision, runs, confirmed, records)
+        record = build_record(decision, runs, confirmed, records, accepts)
         own = ((each, tried.get((decision.planned, each.patch))) for each in record.attempt.findings)
         trials = [describe_trial(logbook, *each) for each in own]
         records.append(replace(record, runs=[*(attempts[at] for at in decision.set_aside), *runs], trials=trials))
-    return records
+    return [*_list_defects(logbook, accepts), *records]
+
+
+def _list_defects(logbook: Logbook, accepts: Accepts) -> Iterator[Record]:
+    """Yield the record of what is wrong with the objects themselves, which needs no fault to show."""
+    if not logbook.defects:
+        return
+    planned, findings = WITHOUT_FAULTS, []
+    for each in logbook.defects:
+        failure = Failure(
+            Symptom.STUCK, f"{each.workload} could never start", is_certain=True, workload=each.workload
+        )
+        findings.append(Finding(failure, {Key(each.rule, each.workload): [each]}))
+    run = Run(planned, "", Evidence(planned.name, planned.category, "", ""))
+    attempt = settle([Attempt(run, "passed", "").fail(findings)], set(), (), accepts)
+    yield Record(Decision(planned, replay=logbook.replay), attempt, trials=[TrialResult()] * len(findings))
+
+
+def list_shown(records: Sequence[Record], only: Sequence[Planned]) -> list[Record]:
+    """Return the records that a report lists. The time without faults must add something, or be asked for."""
+    shown = [each for each in records if each.planned != WITHOUT_FAULTS]
+    calm = (each for each in records if each.planned == WITHOUT_FAULTS)
+    for record in sorted(calm, key=lambda each: _WORST_FIRST.index(each.attempt.outcome)):
+        attempt, listed = record.attempt, [each.attempt.outcome for each in shown if each.planned == WITHOUT_FAULTS]
+        has_news = not attempt.keys <= {key for each in shown for key in each.attempt.keys}
+        is_doubt = attempt.outcome == "inconclusive" and attempt.outcome not in listed
+        if has_news or is_doubt or (WITHOUT_FAULTS in only and not listed):
+            shown.append(record)
+    return shown
 
 
 def build_record(
-    decision: Decision, runs: Sequence[Attempt], confirmed: Set[Key], earlier: Sequence[Record]
+    decision: Decision, runs: Sequence[Attempt], confirmed: Set[Key], earlier: Sequence[Record], accepts: Accepts
 ) -> Record:
     """Return a scenario's record. Without runs, it passes only if one of the earlier scenarios covers it."""
     if runs:
-        return Record(decision, settle(runs, confirmed, decision.control), runs)
+        return Record(decision, settle(runs, confirmed, decision.control, accepts), runs)
     if cover := find_cover(decision.planned, earlier):
         subject = ", ".join(cover.attempt.evidence.lost_nodes if cover.attempt.evidence else ())
         run = Run(decision.planned, subject, version=cover.attempt.run.version)
@@ -106,9 +139,7 @@ def list_lessons(records: Sequence[Record]) -> frozenset[Fact]:
     facts: list[Fact] = []
     taught = (each.attempt for each in records if each.planned.scenario.teaches)
     for name, own in group(taught, lambda each: each.run.subject).items():
-        decided = {
-            each.run.planned.kind: each.outcome == "passed" for each in own if each.outcome in ("passed", "failed")
-        }
+        decided = {each.run.planned.kind: each.outcome == "passed" for each in own if each.is_decided}
         runs = [each.evidence for each in own if each.evidence]
         facts += needs.learn(name, runs, decided, is_all=teachers <= decided.keys())
     return frozenset(facts)

@@ -22,6 +22,8 @@ SHOWN_BY: Final = {
     "not-spread": ("replicas-in-one-place",),
     "no-pdb": ("all-pods-evicted",),
     "no-readiness-probe": ("no-readiness-probe",),
+    "ignores-sigterm": ("ignores-sigterm",),
+    "grace-period-too-short": ("grace-period-too-short",),
 }
 """The rules of risks, each with the causes of a failed scenario that say the same."""
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"

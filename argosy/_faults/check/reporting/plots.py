@@ -47,7 +47,8 @@ def draw_run(attempt: Attempt) -> Plot | None:
         if start_s <= each.at_s - fault_s <= end_s
     ]
     events.sort(key=lambda each: each.at_s)  # Events of the same moment keep the order of `_list_events`.
-    bands = [Band(0.0, evidence.healed_s - fault_s, evidence.kind, evidence.text)] if evidence.healed_s else []
+    begun_s = (evidence.effective_s or fault_s) - fault_s
+    bands = [Band(begun_s, evidence.healed_s - fault_s, evidence.kind, evidence.text)] if evidence.healed_s else []
     legend = LEGEND
     if lost:
         legend = LEGEND | {"anomaly": "failed or lost their keys" if failed else "lost their keys"}

@@ -34,6 +34,8 @@ _VOCABULARY: Final = ("kind", "outcome", "protocol", "failed_probe")
 """The fields whose words are Argosy's own. A password that happens to be one of them must not change them."""
 _UNREAD: Final = ("managedFields", "annotations", "images")
 """The fields of objects that no rule reads. They are large, or may hold what the user would not share."""
+_HELM_HOOK: Final = "helm.sh/hook"
+"""The only annotation that a rule reads."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -142,4 +144,7 @@ def _trim(value: Any) -> Any:
     if not isinstance(value, dict):
         return value
     unread = (*_UNREAD, "command", "args") if "image" in value else _UNREAD  # A hook's command stays.
-    return {key: _trim(each) for key, each in value.items() if key not in unread}
+    trimmed = {key: _trim(each) for key, each in value.items() if key not in unread}
+    if isinstance(annotations := value.get("annotations"), dict) and _HELM_HOOK in annotations:
+        trimmed["annotations"] = {_HELM_HOOK: annotations[_HELM_HOOK]}
+    return trimmed

@@ -32,7 +32,7 @@ async def await_recovery(bench: Bench, evidence: Evidence, calm_s: float, *, is_
     elif is_new_version:
         evidence.trouble = await _await_additions(bench, evidence.fault_s)
     if evidence.trouble:
-        evidence.last_words = await _read_last_words(bench, evidence.fault_s)
+        evidence.last_words = await read_last_words(bench, evidence.fault_s)
     elif evidence.exchanges:
         evidence.resumed = await _await_resumption(bench, evidence)
         if evidence.resumed is None:
@@ -77,7 +77,7 @@ async def _await_additions(bench: Bench, since_s: float) -> str | None:
     )
 
 
-async def _read_last_words(bench: Bench, since_s: float) -> dict[str, str]:
+async def read_last_words(bench: Bench, since_s: float) -> dict[str, str]:
     """Return the last line of a container that has crashed since a time, by the name of its pod."""
     client, found = bench.application.owners.client, {}
     for pod in bench.observer.timelines.build(bench.now()):

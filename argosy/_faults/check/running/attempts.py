@@ -5,11 +5,19 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy._base.errors import UserError, describe_error
-from argosy._faults.check.judging.attempts import Attempt, assess, needs_another, settle
+from argosy._faults.check.judging.attempts import (
+    Accepts,
+    Attempt,
+    accept_nothing,
+    assess,
+    needs_another,
+    settle_unaccepted,
+)
 from argosy._faults.check.judging.keys import Key
 from argosy._faults.check.logbook import Decision, Logbook, Obstacle, Reason, Relapse, Run
 from argosy._faults.check.planning import Planned
-from argosy._faults.check.running.aftermath import await_recovery
+from argosy._faults.check.running.aftermath import await_recovery, read_last_words
+from argosy._faults.check.running.periods import close_period, keep_notable
 from argosy._faults.check.running.repair import repair
 from argosy._faults.engine import machine
 from argosy._faults.engine.bench import Bench, NotCovered, TooFewNodes
@@ -18,7 +26,7 @@ from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Category, Evidence, Request, Symptom
 from argosy._faults.engine.exchanges import find_exchanges
 from argosy._faults.engine.interrupt import Interrupted
-from argosy._faults.engine.judges.recovery import explain_lost_data
+from argosy._faults.engine.judges.recovery import find_lost_data
 from argosy._faults.engine.judges.requests import MAX_QUIET_S, list_failed
 from argosy._faults.engine.learnt import Learnt
 from argosy._kube.objects import meta
@@ -60,25 +68,25 @@ class Attempts:
         self._trouble: str | None = None
         """What is wrong with an application that could not be repaired."""
         self._has_lost_data = False
+        self._acted_s = 0.0
+        """When the last action returned."""
 
     async def decide(
-        self, planned: Planned, learnt: Learnt, is_accepted: Callable[[Attempt], bool] = lambda _: False
+        self, planned: Planned, learnt: Learnt, accepts: Accepts = accept_nothing
     ) -> tuple[Decision, list[Attempt]]:
-        """Run a scenario as often as it takes to trust its outcome, or once if that is accepted."""
+        """Run a scenario as often as it takes to trust its outcome."""
         shared, runs = self.shared, dict[int, Attempt]()
         try:
-            while not runs or needs_another([*runs.values()], shared.confirmed):
+            while not runs or needs_another([*runs.values()], shared.confirmed, accepts):
                 if runs:
                     self.bench.say(f"  {runs[max(runs)].text}; running it again to be sure")
                 number, attempt = await self.run_once(planned, learnt)
                 runs[number] = attempt
                 if planned.scenario.makes_version or attempt.has_met(Reason.DISTURBED):
                     self._earlier = []  # The manifests may have changed.
-                elif attempt.evidence:
+                elif attempt.evidence and planned.category is not Category.CALM:
                     self._earlier.append(number)
-                if attempt.findings and is_accepted(attempt):
-                    return Decision(planned, [*runs]), [*runs.values()]
-            attempt, control = settle([*runs.values()], shared.confirmed), list[Request]()
+            attempt, control = settle_unaccepted([*runs.values()], shared.confirmed, (), accepts), list[Request]()
             if attempt.findings and attempt.needs_control:
                 control = await self._send_without_faults(lambda: attempt.keys <= shared.compared)
         except Interrupted:
@@ -87,7 +95,7 @@ class Attempts:
                 f"{planned.name} {one.run.subject} had failed once: {one.text}" for one in failed
             )
             raise
-        attempt = settle([*runs.values()], shared.confirmed, control)
+        attempt = settle_unaccepted([*runs.values()], shared.confirmed, control, accepts)
         shared.confirmed |= attempt.keys
         # A failure without a known cause may be the doing of one cluster, so each makes its own comparison.
         if control and attempt.is_explained:
@@ -100,10 +108,11 @@ class Attempts:
         evidence = Evidence(planned.name, planned.category, planned.subject, bench.settings.namespace, learnt)
         evidence.outage = scenario.outage
         evidence.earlier = [each for at in earlier if (each := self._logbook.runs[at].evidence)]
-        is_experiment = planned.category is Category.EXPERIMENT
+        ways = {Category.EXPERIMENT: self._act, Category.CALM: self._watch}
+        begun_s = bench.now()
         try:
             with collect_caveats(evidence):
-                obstacle = await (self._act if is_experiment else self._run)(planned, evidence)
+                obstacle = await ways.get(planned.category, self._run)(planned, evidence)
         except NotCovered as gap:
             obstacle = Obstacle(
                 Reason.TOO_FEW_NODES if isinstance(gap, TooFewNodes) else Reason.DOES_NOT_APPLY, str(gap)
@@ -115,7 +124,9 @@ class Attempts:
         await bench.require_cluster()
         run = Run(planned, evidence.subject, None if obstacle else evidence, obstacle, self.version, earlier)
         number, attempt = self._logbook.add_run(run), assess(run)
-        if run.evidence and not is_experiment:
+        if planned.category is not Category.CALM and not scenario.is_passive:
+            close_period(bench, run, begun_s)
+        if run.evidence and planned.category not in ways:
             self._last_pass = number if attempt.outcome == "passed" else None
             await self._clear_up(attempt, evidence)
         return number, attempt
@@ -132,9 +143,13 @@ class Attempts:
                 relapse = Relapse(self._last_pass, bench.describe_trouble(), bench.observer.is_overloaded)
                 self._logbook.relapses.append(relapse)
                 self._last_pass = None
+                bench.observer.calm.forget()  # The relapse says it all.
+            bench.observer.calm.end(bench.now())
             await repair(bench, is_broken=True)
             if not await bench.recover(bench.calm_s):
                 self._trouble = f"the application was not healthy: {bench.describe_trouble()}"
+        if not self._trouble:
+            bench.observer.calm.begin(bench.now())
         return self._trouble
 
     async def verify_last_pass(self) -> None:
@@ -162,10 +177,28 @@ class Attempts:
         async with bench.lingering:
             if obstacle := await self._act(planned, evidence):
                 return obstacle
+            self._acted_s = bench.now()
             await await_recovery(bench, evidence, calm_s, is_new_version=scenario.makes_version)
             await self._complete(evidence)
         if scenario.makes_version:
             evidence.workloads = self._list_workloads()
+        change = await bench.application.journal.others.take_changes()
+        return Obstacle(Reason.DISTURBED, change) if change else None
+
+    async def _watch(self, planned: Planned, evidence: Evidence) -> Obstacle | None:
+        """Gather the evidence of the time without faults."""
+        bench = self.bench
+        if not bench.observer.calm.has_news and (trouble := self._trouble or await self.wait_until_healthy()):
+            return Obstacle(Reason.UNHEALTHY, trouble, bench.observer.is_overloaded)
+        evidence.workloads, evidence.workers = self._list_workloads(), bench.topology.workers
+        evidence.is_temporary = bench.settings.is_temporary
+        await planned.scenario.action(bench, evidence)
+        await self._complete(evidence)
+        evidence.pods = [*evidence.pods, *bench.observer.list_neighbours()]
+        evidence.requests = keep_notable(evidence.requests)
+        evidence.last_words = await read_last_words(bench, evidence.fault_s)
+        # `busy` says when the machine was, which over so long a time is all that matters.
+        evidence.busy, evidence.stall_s, evidence.is_overloaded = list(bench.observer.busy), 0.0, False
         change = await bench.application.journal.others.take_changes()
         return Obstacle(Reason.DISTURBED, change) if change else None
 
@@ -188,6 +221,8 @@ class Attempts:
         recent = bench.traffic.list_since(evidence.fault_s - LEAD_S)
         evidence.requests = [each for each in recent if each.sent_s <= evidence.ended_s]
         evidence.request_timeout_s = bench.settings.timeout_s
+        evidence.targets = bench.topology.targets
+        evidence.failed_jobs = list(observer.failed_jobs.values())
         evidence.serving = bench.topology.serving
         evidence.singletons = bench.topology.singletons
         evidence.max_downtimes_s = bench.topology.max_downtimes_s
@@ -201,7 +236,7 @@ class Attempts:
 
     async def _clear_up(self, attempt: Attempt, evidence: Evidence) -> None:
         bench = self.bench
-        self._has_lost_data = explain_lost_data(evidence) is not None
+        self._has_lost_data = find_lost_data(evidence) is not None
         harmed = evidence.list_restarted() if evidence.category is Category.OUTAGE else []
         harmed += [
             pod for each in attempt.findings if each.failure.symptom in _NEED_NEW_PODS for pod in each.failure.pods
@@ -210,6 +245,8 @@ class Attempts:
         is_broken = bool(evidence.trouble and (bench.application.list_problems() or not bench.is_quiet(bench.calm_s)))
         if (harmed or is_broken) and not self._has_lost_data:
             await repair(bench, harmed, is_broken=is_broken)
+        elif not (evidence.trouble or evidence.stuck):
+            bench.observer.calm.begin(max(evidence.ended_s, self._acted_s))
 
     async def _send_without_faults(self, is_known: Callable[[], bool]) -> list[Request]:
         """Return requests that met no fault, or none as soon as another cluster has made the comparison.

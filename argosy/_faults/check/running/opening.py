@@ -27,8 +27,12 @@ async def open_bench(
     logbook: Logbook,
     stop: Interrupt,
     progress: Progress,
+    installed: Sequence[str] = (),
 ) -> Bench:
-    """Return the bench, which works until `stack` closes. Raises FaultError or Interrupted."""
+    """Return the bench, which works until `stack` closes. Raises FaultError or Interrupted.
+
+    `installed` are the namespaces into which the check has installed the application.
+    """
     session = await asyncio.to_thread(Session, settings.cluster, logbook.notes.append)
     for text in session.undone:
         progress.say(f"Undid {text}")
@@ -36,7 +40,7 @@ async def open_bench(
     create = functools.partial(Application, namespace=settings.namespace)
     application = await session.follow(stack, create, "check", targets)
     logbook.unrestored = application.journal.unrestored
-    observer = Observer(application, real_host())
+    observer = Observer(application, real_host(), installed)
     with session.expect_api():
         await asyncio.wait_for(observer.start(stack), TIMEOUT_S)
         await application.lock(disturbs_nodes=settings.may_lose_nodes and len(observer.nodes.list()) > 1)

@@ -10,7 +10,7 @@ from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.attempts import Attempt
 from argosy._faults.check.judging.records import Record, build_record, find_cover, list_lessons
 from argosy._faults.check.logbook import Decision
-from argosy._faults.check.planning import Planned, list_prerequisites
+from argosy._faults.check.planning import WITHOUT_FAULTS, Planned, list_prerequisites
 from argosy._faults.check.running.attempts import Attempts
 from argosy._faults.check.running.fixes import Fixes
 from argosy._faults.check.running.lanes import Lane, describe_time_left, use_lane
@@ -41,7 +41,8 @@ class Runner:
         self._logbook, self._has_copies = first.shared.logbook, has_copies
         self._passive = [each for each in stages[0] if each.scenario.is_passive]
         self._main, self._lasting = [each for each in stages[0] if each not in self._passive], stages[1:]
-        self._logbook.plan = self._plan = [each for stage in stages for each in stage]
+        self._plan = [each for stage in stages for each in stage]
+        self._logbook.plan = [*self._plan, WITHOUT_FAULTS]
         self._turns = Turns[Lane]([])
         self._records: list[Record] = []
         self._begun: list[Planned] = []
@@ -72,13 +73,23 @@ class Runner:
                     lane.bench.is_ending, lane.progress.title = True, None
 
         await self._turns.run_all([*map(self._run_passive, self._passive), run_active()])
-        # In a serial run, the next scenario would have noticed what a cluster's last one has left broken.
-        await asyncio.gather(*map(self._verify, self._turns.lanes[1:]))
+        await asyncio.gather(*map(self._close, self._turns.lanes))
         self._logbook.is_finished = True
 
-    async def _verify(self, lane: Lane) -> None:
+    async def _close(self, lane: Lane) -> None:
+        """Account for a cluster's time between the scenarios."""
         with contextlib.suppress(Interrupted):  # The entrance notices Ctrl-C, and a lost cluster shows nothing.
-            await lane.attempts.verify_last_pass()
+            # In a serial run, the next scenario would have noticed what a cluster's last one has left broken.
+            if lane is not self._turns.lanes[0]:
+                await lane.attempts.verify_last_pass()
+            learnt, accepts = self._orders.learnt, self._orders.policy.accepts_finding
+            decision, runs = await lane.attempts.decide(WITHOUT_FAULTS, learnt, accepts)
+            decision = replace(decision, replay=self._orders.format_replay(WITHOUT_FAULTS, learnt))
+            record = build_record(decision, runs, self._shared.confirmed, (), accepts)
+            if record.attempt.outcome == "passed":
+                self._logbook.decisions.append(decision)
+            else:
+                self._add(record, f"{record.title}: ")
 
     def _are_decided(self, wanted: Iterable[Planned]) -> bool:
         return set(wanted) <= {each.planned for each in self._records}
@@ -180,7 +191,7 @@ class Runner:
         bench.say(f"[{self._begun.index(planned) + 1}/{len(self._plan)}] {title}: {scenario.goal}")
         decision, runs, begun_s = Decision(planned), list[Attempt](), bench.now()
         if not find_cover(planned, self._records):
-            decision, runs = await lane.attempts.decide(planned, learnt, self._orders.policy.accepts_attempt)
+            decision, runs = await lane.attempts.decide(planned, learnt, self._orders.policy.accepts_finding)
         if scenario.makes_version:
             await complete_topology(bench)
             add_version(lane.attempts, f"after {planned.name} {planned.subject}".rstrip())
@@ -188,9 +199,11 @@ class Runner:
             self._durations_s.append(bench.now() - begun_s)
         replay = self._orders.format_replay(planned.follows or planned, learnt)
         decision = replace(decision, set_aside=first.decision.runs if first else (), replay=replay)
-        return build_record(decision, runs, self._shared.confirmed, self._records)
+        return build_record(
+            decision, runs, self._shared.confirmed, self._records, self._orders.policy.accepts_finding
+        )
 
     def _add(self, record: Record, prefix: str) -> None:
         self._records.append(record)
         self._logbook.decisions.append(record.decision)
-        self.progress.say(f"  {prefix}{LABELS[self._orders.policy.decide(record.attempt)]}: {record.attempt.text}")
+        self.progress.say(f"  {prefix}{LABELS[record.attempt.outcome]}: {record.attempt.text}")

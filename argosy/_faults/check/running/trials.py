@@ -102,6 +102,9 @@ async def try_fix(attempts: Attempts, series: Series, *, is_alone: bool = True) 
     await attempts.verify_last_pass()  # The patch may replace the pods that it has harmed.
     bench, fixes, doubtful = attempts.bench, series.waiting[0].finding.fixes, list[Trial]()
     bench.say(f"Trying a fix: {', and '.join(each.text for each in fixes)}")
+    calm = bench.observer.calm
+    calm.end(bench.now())
+    calm.is_suspended = True
     async with contextlib.AsyncExitStack() as undoing:
         try:
             for edit in merge_edits(fixes):
@@ -113,6 +116,7 @@ async def try_fix(attempts: Attempts, series: Series, *, is_alone: bool = True) 
                 series.waiting.popleft().conclude(f"It could not be applied: {describe_error(error)}")
     bench.say("  undid the fix")
     await bench.wait_for_rollouts()
+    calm.is_suspended = False
     return doubtful
 
 

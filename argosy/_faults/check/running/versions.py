@@ -95,4 +95,5 @@ def _build_scene(bench: Bench) -> Scene:
         pdbs=observer.pdbs.list(),
         nodes=observer.nodes.list(),
         upstream=upstream,
+        possible_singletons=sorted({each.workload for each in groups} - bench.topology.singletons.keys()),
     )

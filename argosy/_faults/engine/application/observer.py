@@ -6,6 +6,7 @@ import os
 import re
 from collections import Counter, deque
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -15,9 +16,12 @@ from argosy._diagnosis.pod_facts import PodFacts, fetch_pod_facts
 from argosy._diagnosis.traffic.timelines import TimelineBuilder
 from argosy._faults.engine import machine
 from argosy._faults.engine.application.application import Application
+from argosy._faults.engine.application.calm import Calm
 from argosy._faults.engine.application.groups import Group, group_pods, node_of
-from argosy._kube.objects import meta
+from argosy._faults.engine.evidence import FailedJob, PodTimeline
+from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.times import parse_rfc3339
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.controllers.informer import Informer
 from argosy._servers.lookup.service_lookup import ENDPOINT_SLICES
@@ -59,7 +63,9 @@ def read_cpu_times() -> CpuTimes:
 class Observer:
     """The cluster as one check sees it. It is used only in the event loop of `start`."""
 
-    def __init__(self, application: Application, host: Host) -> None:
+    def __init__(self, application: Application, host: Host, installed: Collection[str] = ()) -> None:
+        """`installed` are the namespaces of which everything is the application's."""
+        self._installed, self._targets = installed, application.targets
         self._client, self._namespace = application.owners.client, application.owners.namespace
         self._informers = application.informers
         self.now = host.clock.now
@@ -70,6 +76,15 @@ class Observer:
         self.nodes = self._informers.informer("", "v1", "nodes")
         self.pdbs = self._informers.informer("policy", "v1", "poddisruptionbudgets", namespace=self._namespace)
         self.timelines = TimelineBuilder(self.now())
+        self._neighbours = {name: TimelineBuilder(self.now()) for name in installed if name != self._namespace}
+        self.calm = Calm()
+        self.failed_jobs: dict[str, FailedJob] = {}
+        """The application's, by their UIDs, because a Job may be deleted as soon as it has failed."""
+        self.busy: deque[tuple[float, float]] = deque(maxlen=MAX_STALLS)
+        """When this machine was overloaded or stood still."""
+        self._informers.informer("batch", "v1", "jobs").add_handler(
+            added=self._note_job, updated=lambda _, new: self._note_job(new)
+        )
         self._stalls: deque[tuple[float, float]] = deque(maxlen=MAX_STALLS)
         self._record("Pod", self.pods)
         self._record("EndpointSlice", self.slices)
@@ -152,6 +167,28 @@ class Observer:
             await asyncio.sleep(HEARTBEAT_S)
             if (late_s := self.now() - due_s) > HEARTBEAT_S:
                 self._stalls.append((self.now(), late_s))
+            if late_s > HEARTBEAT_S or self.is_overloaded:
+                is_same = self.busy and self.busy[-1][1] >= due_s - 1.0
+                self.busy.append((self.busy.pop()[0] if is_same else due_s, self.now()))
+
+    def list_neighbours(self) -> list[PodTimeline]:
+        """Return the pods that were installed in other namespaces, with workloads such as `jobs:deployment/mail`."""
+        own = ((name, pod) for name, builder in self._neighbours.items() for pod in builder.build())
+        return [replace(pod, workload=f"{name}:{pod.workload}") for name, pod in own]
+
+    def _note_job(self, job: JsonObject) -> None:
+        namespace, failure = meta.namespace(job), conditions.get(job, "Failed") or {}
+        is_target = namespace == self._namespace and any(
+            each.matches(job | {"kind": "Job"}) for each in self._targets
+        )
+        if failure.get("status") == "True" and (namespace in self._installed or is_target):
+            # The names of a CronJob's runs differ each time.
+            owner = meta.controller_of(job) or {}
+            name = f"cronjob/{owner['name']}" if owner.get("kind") == "CronJob" else f"job/{meta.name(job)}"
+            name = name if namespace == self._namespace else f"{namespace}:{name}"
+            at_s = parse_rfc3339(failure["lastTransitionTime"]) if failure.get("lastTransitionTime") else self.now()
+            text = (failure.get("message") or failure.get("reason") or "").rstrip(".")
+            self.failed_jobs.setdefault(meta.uid(job), FailedJob(name, at_s, text))
 
     def _record(self, kind: str, informer: Informer) -> None:
         """Add an informer's changes to the timelines."""
@@ -159,5 +196,7 @@ class Observer:
         def note(obj: JsonObject, is_deleted: bool = False) -> None:
             if meta.namespace(obj) in ("", self._namespace):
                 self.timelines.add(self.now(), {**obj, "kind": kind}, is_deleted)
+            elif kind == "Pod" and (builder := self._neighbours.get(meta.namespace(obj))):
+                builder.add(self.now(), {**obj, "kind": kind}, is_deleted)
 
         informer.add_handler(added=note, updated=lambda _, new: note(new), deleted=lambda old: note(old, True))

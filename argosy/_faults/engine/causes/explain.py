@@ -1,17 +1,14 @@
 """Chooses the rules for a failure. Those that need no dependency are in `argosy._diagnosis.traffic`."""
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Final
 
 from argosy._diagnosis.traffic import availability, exits, lineup, startup
-from argosy._diagnosis.traffic.scene import Explained, Loss, Scene
-from argosy._faults.engine.causes import outages, recovery, steps, stuck, writes
+from argosy._diagnosis.traffic.scene import Explained, Loss, Scene, format_errors
+from argosy._faults.engine.causes import downtime, outages, pods, recovery, steps, stuck, writes
 from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Symptom
-
-MAX_UNEXPLAINED_SHARE: Final = 0.2
 
 
 def find_causes(evidence: Evidence, failure: Failure) -> list[Cause]:
@@ -19,15 +16,45 @@ def find_causes(evidence: Evidence, failure: Failure) -> list[Cause]:
     return list(_apply_rules(build_scene(evidence), evidence, failure))
 
 
+def find_rest(evidence: Evidence, failure: Failure) -> Failure | None:
+    """Return the part of a failure that its causes do not explain, if they explain only some requests or keys."""
+    if failure.symptom is Symptom.LOST_WRITES:
+        keys = writes.list_unexplained_writes(evidence, failure.writes)
+        if 0 < len(keys) < len(failure.writes):
+            text = f"no cause was found for {len(keys)} of the {len(failure.writes)} lost keys"
+            return replace(failure, text=text, writes=keys)
+    if failure.symptom is Symptom.LOST_REQUESTS:
+        explained = _explain_requests(build_scene(evidence), evidence, failure)
+        taken = {request for each in explained for request in each.requests}
+        if taken and (rest := [each for each in failure.requests if each not in taken]):
+            text = f"no cause was found for {len(rest)} of the {len(failure.requests)} lost requests"
+            is_lasting = failure.is_lasting and max(failure.requests, key=lambda each: each.sent_s) in rest
+            return replace(failure, text=f"{text} ({format_errors(rest)})", requests=rest, is_lasting=is_lasting)
+    return None
+
+
+def _explain_requests(scene: Scene, evidence: Evidence, failure: Failure) -> list[Explained]:
+    # Errors that outlast the change come from a client that has not followed it.
+    if evidence.trouble and (lasting := recovery.explain_no_recovery(scene, evidence, failure)):
+        return [Explained(each, failure.requests) for each in lasting]
+    # A step's Job can be what made pods unready or slow, so it is considered early.
+    own = partial(downtime.explain_downtimes, evidence), partial(steps.explain_step_jobs, evidence)
+    return lineup.explain_losses(scene, [each for each in failure.requests if each.has_failed], (*own, *lineup.RULES))
+
+
 def _apply_rules(scene: Scene, evidence: Evidence, failure: Failure) -> Iterable[Cause]:
     lost = [each for each in failure.requests if each.has_failed]
     match failure.symptom:
         case Symptom.LOST_REQUESTS:
-            # A step's Job can be what made pods unready or slow, so it is considered first.
-            rules: tuple[lineup.Rule, ...] = partial(steps.explain_step_jobs, evidence), *lineup.RULES
-            # Errors that outlast the change come from a client that has not followed it.
-            lasting = recovery.explain_no_recovery(scene, evidence, failure) if evidence.trouble else []
-            return lasting or _admit_rest(lineup.explain_losses(scene, lost, rules), len(lost))
+            return [each.cause for each in _explain_requests(scene, evidence, failure)]
+        case Symptom.UNREADY:
+            return pods.explain_unreadiness(scene, failure)
+        case Symptom.FAILED_JOB:
+            return [pods.explain_failed_job(failure)]
+        case Symptom.LOST_DATA:
+            return [pods.explain_lost_data(evidence, failure)]
+        case Symptom.RESTARTS if evidence.category is not Category.OUTAGE or _is_memory(failure):
+            return pods.explain_ends(scene, evidence, failure)
         case Symptom.LOST_WRITES:
             return writes.explain_lost_writes(evidence, failure.writes)
         case Symptom.STALL:
@@ -43,7 +70,7 @@ def _apply_rules(scene: Scene, evidence: Evidence, failure: Failure) -> Iterable
         case Symptom.NEEDS_OPTIONAL:
             return outages.explain_need(scene, evidence, lost)
         case Symptom.OUTAGE:
-            rules = availability.explain_gaps, exits.explain_exits
+            rules: tuple[lineup.Rule, ...] = availability.explain_gaps, exits.explain_exits
             found = lineup.explain_losses(scene, lost or [each for each in scene.requests if each.has_failed], rules)
             return [each.cause for each in found] or recovery.explain_no_recovery(scene, evidence, failure)
     causes = recovery.explain_no_recovery(scene, evidence, failure)
@@ -52,21 +79,14 @@ def _apply_rules(scene: Scene, evidence: Evidence, failure: Failure) -> Iterable
         causes = [each.cause for each in lineup.explain_losses(scene, lost, rules)]
     if causes or (evidence.category is not Category.OUTAGE and failure.symptom is not Symptom.LASTING_ERRORS):
         return causes
-    pods = [each for each in evidence.pods if each.name in failure.pods]
-    if failure.symptom is Symptom.NOT_SERVING and all(each.was_ready(evidence.ended_s) for each in pods):
+    new = [each for each in evidence.pods if each.name in failure.pods]
+    if failure.symptom is Symptom.NOT_SERVING and all(each.was_ready(evidence.ended_s) for each in new):
         return []  # A new pod may crash until its dependency is back, and these have come through that.
     return outages.explain_restarts(scene, evidence, failure.pods)
 
 
-def _admit_rest(explained: Sequence[Explained], lost: int) -> list[Cause]:
-    """Return the causes, the greatest first. The last says so if many of the lost requests remain unexplained."""
-    explained = sorted(explained, key=lambda each: -len(each.requests))
-    causes, rest = [each.cause for each in explained], lost - sum(len(each.requests) for each in explained)
-    if causes and rest > MAX_UNEXPLAINED_SHARE * lost:
-        causes[-1] = replace(
-            causes[-1], text=f"{causes[-1].text}; no cause was found for {rest} of the {lost} requests"
-        )
-    return causes
+def _is_memory(failure: Failure) -> bool:
+    return any(each.reason == "OOMKilled" for each in failure.exits.values())
 
 
 def build_scene(evidence: Evidence) -> Scene:

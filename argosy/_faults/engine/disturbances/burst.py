@@ -1,7 +1,11 @@
 """Sends many requests at once for a short time, as a crawler, a sale or the retries after an outage do."""
 
+from collections.abc import Iterator
 from typing import Final
 
+from argosy._faults.engine.account import outages
+from argosy._faults.engine.account.allowances import Allowance, Rule
+from argosy._faults.engine.account.harms import Kind
 from argosy._faults.engine.application.observer import read_cpu_times
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.causes.events import explain_burst
@@ -9,9 +13,9 @@ from argosy._faults.engine.causes.explain import build_scene
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Outage
 from argosy._faults.engine.holding import hold_outage
-from argosy._faults.engine.judges.bursts import BurstFacts, judge_burst
-from argosy._faults.engine.judges.judgement import first_of
+from argosy._faults.engine.judges.bursts import BurstFacts, is_busy, judge_strength
 from argosy._faults.engine.judges.readiness import judge_readiness_under_load
+from argosy._faults.engine.judges.recovery import describe_recovery
 from argosy._faults.engine.traffic.sending import BURST_IN_FLIGHT, Burst
 
 LEAST_S: Final = 10.0
@@ -38,6 +42,15 @@ async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     evidence.own = BurstFacts(cpu_use=max(shares), is_weak=not bursts[0].was_strong)
 
 
+def _allow(evidence: Evidence) -> Iterator[Allowance]:
+    """Let requests fail, but no container end. If this machine was the limit, doubt all but lost keys."""
+    yield from outages.allow_errors(evidence, Rule.BURST)
+    yield from outages.allow_unreadiness(evidence, Rule.BURST)
+    if is_busy(evidence):
+        circumstance = f"while {evidence.read_own(BurstFacts).cpu_use:.0%} of its CPU time was in use"
+        yield Allowance(Rule.BUSY_MACHINE, set(Kind) - {Kind.LOST_KEY, Kind.GRACE_KILL}, circumstance=circumstance)
+
+
 def _explain(evidence: Evidence, failure: Failure, usual: list[Cause]) -> list[Cause]:
     return list(explain_burst(build_scene(evidence), failure.pods)) or usual
 
@@ -55,7 +68,8 @@ BURST: Final = Disturbance(
         Subject.APPLICATION,
         order=75,  # A node may give up following a busy pod's connections, so the rollout's new pods come next.
         action=_run_scenario,
-        judges=(first_of(judge_burst, judge_readiness_under_load),),
+        allowers=(_allow,),
+        judges=(describe_recovery, judge_strength, judge_readiness_under_load),
         precondition=_find_obstacle,
         outage=Outage("had a burst of requests", ending="the burst had ended"),
         facts=BurstFacts,

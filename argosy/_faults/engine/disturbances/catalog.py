@@ -36,6 +36,7 @@ from argosy._faults.engine.disturbances import (
     scale,
     step,
     volume_loss,
+    without_faults,
 )
 
 DISTURBANCES: Final = (
@@ -70,4 +71,5 @@ DISTURBANCES: Final = (
     idle_connections.IDLE_CONNECTIONS,
     certificate_renewal.CERTIFICATE_RENEWAL,
     cron_jobs.CRON_JOB_HANG,
+    without_faults.WITHOUT_FAULTS,
 )

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy._diagnosis.why.rules.phrases import format_list, pluralize
+from argosy._faults.engine.account import changes
 from argosy._faults.engine.bench import Bench, NotCovered
 from argosy._faults.engine.causes.events import explain_changed_secrets
 from argosy._faults.engine.changes.change import Change
@@ -19,7 +20,6 @@ from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.disturbances.rollout import ROLLOUT, prepare_rollout, restart_pods
 from argosy._faults.engine.disturbances.step import wait_for_step
 from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure
-from argosy._faults.engine.judges import changes
 from argosy._faults.engine.judges.judgement import Judgement
 from argosy._faults.engine.under_traffic import prepare_change, run_change
 from argosy._kube.objects import meta
@@ -105,6 +105,7 @@ CHART_UPGRADE: Final = Disturbance(
         Subject.APPLICATION,
         order=0,  # It would take back what a user's step has upgraded.
         action=_run_scenario,
+        allowers=changes.ALLOWERS,
         judges=(*changes.JUDGES, _note_secrets),
         precondition=lambda bench, _evidence: None if bench.settings.upgrades else "it needs a chart, passed with -f",
         facts=UpgradeFacts,

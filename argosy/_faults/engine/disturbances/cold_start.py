@@ -3,14 +3,14 @@
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from argosy._faults.engine.account import outages
 from argosy._faults.engine.application.patience import measure_probe_s
 from argosy._faults.engine.bench import FAULT_EXPIRY_S, Bench, NotCovered
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Dependency, Evidence, Outage
 from argosy._faults.engine.holding import LEAST_OUTAGE_S, REFUSAL_S, REFUSE, choose_length_s, prepare_faults
-from argosy._faults.engine.judges import outages
-from argosy._faults.engine.judges.judgement import first_of
 from argosy._faults.engine.judges.readiness import judge_readiness_at_start
+from argosy._faults.engine.judges.recovery import describe_recovery
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.types import JsonObject
 
@@ -95,7 +95,8 @@ COLD_START: Final = Disturbance(
         Subject.DEPENDENCY,
         order=90,
         action=_run_scenario,
-        judges=(first_of(outages.judge_new_pods, judge_readiness_at_start),),
-        outage=Outage("was down"),
+        allowers=outages.LENIENT_ALLOWERS,
+        judges=(describe_recovery, judge_readiness_at_start),
+        outage=Outage("was down", starts_pods=True),
     ),
 )

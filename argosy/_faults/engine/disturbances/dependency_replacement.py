@@ -9,6 +9,8 @@ import functools
 from collections.abc import Sequence
 from typing import Final
 
+from argosy._faults.engine.account import outages
+from argosy._faults.engine.account.changes import allow_grace_kills
 from argosy._faults.engine.application.groups import Group, addresses_of
 from argosy._faults.engine.application.patience import measure_start_s
 from argosy._faults.engine.application.topology import Topology
@@ -16,8 +18,6 @@ from argosy._faults.engine.bench import Bench, NotCovered
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Evidence, Outage
 from argosy._faults.engine.holding import SILENCE, UNUSED, build_options, skip_unused
-from argosy._faults.engine.judges import outages
-from argosy._faults.engine.judges.recovery import judge_recovery
 from argosy._faults.engine.learnt import Lesson
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.types import JsonObject
@@ -140,6 +140,7 @@ RESTART: Final = Disturbance(
         Subject.DEPENDENCY,
         order=95,
         action=_restart,
+        allowers=(*outages.ALLOWERS, allow_grace_kills),
         judges=outages.JUDGES,
         outage=Outage("was restarting", replaces_pods=True),
         awaits_version=True,  # A dependency too may read what a step has changed only at its next start.
@@ -155,7 +156,8 @@ MOVE: Final = Disturbance(
         Subject.DEPENDENCY,
         order=100,
         action=_move,
-        judges=(outages.allow_restarts, judge_recovery),
+        allowers=outages.LENIENT_ALLOWERS,
+        judges=outages.JUDGES,
         outage=Outage("was being replaced", replaces_pods=True),
         precondition=skip_unused,
         is_lasting=_is_lasting,

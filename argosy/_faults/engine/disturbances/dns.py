@@ -3,11 +3,11 @@
 import functools
 from typing import Final
 
+from argosy._faults.engine.account import outages
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Evidence, Outage
 from argosy._faults.engine.holding import LEAST_OUTAGE_S, REFUSE, build_options, hold_outage, prepare_faults
-from argosy._faults.engine.judges import outages
 from argosy._faults.engine.learnt import Lesson
 
 
@@ -31,6 +31,7 @@ DNS_FAILURE: Final = Disturbance(
         Subject.APPLICATION,
         order=20,
         action=_run_scenario,
+        allowers=outages.ALLOWERS,
         judges=outages.JUDGES,
         outage=Outage("failed", name="DNS", hinders_calls=True, fails_lookups=True),
     ),

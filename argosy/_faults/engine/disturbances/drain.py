@@ -13,6 +13,7 @@ from typing import Final
 
 from argosy._base.tasks import background
 from argosy._diagnosis.why.rules.phrases import pluralize
+from argosy._faults.engine.account import changes
 from argosy._faults.engine.application import placement
 from argosy._faults.engine.application.groups import node_of
 from argosy._faults.engine.bench import Bench, NotCovered, TooFewNodes
@@ -20,7 +21,6 @@ from argosy._faults.engine.changes.change import Change, NoEffect, list_names
 from argosy._faults.engine.changes.runner import ChangeRunner
 from argosy._faults.engine.disturbance import Disturbance, Kind, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Evidence
-from argosy._faults.engine.judges import changes
 from argosy._faults.engine.under_traffic import prepare_change, run_change
 from argosy._kube.objects import conditions, meta, selectors, storage
 from argosy._kube.objects.types import JsonObject
@@ -148,6 +148,7 @@ DRAIN: Final = Disturbance(
         Subject.PLACE,
         order=60,
         action=_run_scenario,
+        allowers=changes.ALLOWERS,
         judges=changes.JUDGES,
     ),
     Kind("drain", "drain the node of", 10, 25, change=drain_pods, disturbs_nodes=True),

@@ -8,12 +8,12 @@ import functools
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from argosy._faults.engine.account import losses
 from argosy._faults.engine.application import placement
 from argosy._faults.engine.application.groups import Group, node_of
 from argosy._faults.engine.bench import Bench, NotCovered, TooFewNodes
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Dependency, Evidence
-from argosy._faults.engine.judges import losses
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.types import JsonObject
 
@@ -128,7 +128,8 @@ def _build(name: str, order: int, *, is_zone: bool, covers: tuple[Disturbance, .
     goal = "the other replicas must keep serving, and errors must end once Kubernetes has noticed"
     action = functools.partial(_lose_nodes, is_zone=is_zone)
     return Disturbance(
-        Category.LOSS, Scenario(name, goal, Subject.PLACE, order, action, losses.JUDGES, covers=covers)
+        Category.LOSS,
+        Scenario(name, goal, Subject.PLACE, order, action, losses.ALLOWERS, losses.JUDGES, covers=covers),
     )
 
 

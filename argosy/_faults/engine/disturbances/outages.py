@@ -4,6 +4,7 @@ import functools
 from dataclasses import replace
 from typing import Any, Final
 
+from argosy._faults.engine.account import outages
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.causes.explain import build_scene
 from argosy._faults.engine.causes.outages import describe_readiness, explain_restarts
@@ -19,9 +20,8 @@ from argosy._faults.engine.holding import (
     prepare_faults,
     skip_unused,
 )
-from argosy._faults.engine.judges import outages
 from argosy._faults.engine.judges.growth import find_all_growth
-from argosy._faults.engine.judges.judgement import Judge, Judgement, first_of
+from argosy._faults.engine.judges.judgement import Judge, Judgement
 from argosy._faults.engine.needs import CallFacts, Effect, measure_needs
 from argosy._kube.objects.types import JsonObject
 
@@ -65,6 +65,8 @@ def _judge_growth(evidence: Evidence) -> Judgement[Failure]:
 
 def _note_reactions(evidence: Evidence) -> Judgement[Failure]:
     """Mention the workers that restarted, and the servers that became unready."""
+    if evidence.list_restarted(but=evidence.workers) or not evidence.has_recovered:
+        return Judgement()  # The findings say more.
     scene, restarted = build_scene(evidence), evidence.list_restarted()
     causes = explain_restarts(scene, evidence, restarted) if restarted else ()
     notes = [f"{each.text}; it is a worker, and came back" for each in causes]
@@ -83,7 +85,17 @@ def _note_waits(evidence: Evidence) -> Judgement[Failure]:
 def _build(name: str, effect: JsonObject, text: str, *judges: Judge, **properties: Any) -> Disturbance:
     action = functools.partial(_disturb, effect=effect, text=text)
     # With the same order, all three run for one dependency before the next.
-    scenario = Scenario(name, GOAL, Subject.DEPENDENCY, 10, action, judges, skip_unused, facts=CallFacts)
+    scenario = Scenario(
+        name,
+        GOAL,
+        Subject.DEPENDENCY,
+        10,
+        action,
+        outages.ALLOWERS,
+        (*outages.JUDGES, *judges),
+        skip_unused,
+        facts=CallFacts,
+    )
     return Disturbance(Category.OUTAGE, replace(scenario, **properties))
 
 
@@ -91,7 +103,7 @@ REFUSAL: Final = _build(
     "dependency-refuses",
     REFUSE,
     "refused connections",
-    first_of(*outages.JUDGES, _note_reactions),
+    _note_reactions,
     _judge_growth,
     outage=Outage("refused connections", hinders_calls=True, fails_at_once=True),
     teaches="refuses",
@@ -100,7 +112,6 @@ HANG: Final = _build(
     "dependency-hangs",
     SILENCE,
     "did not respond",
-    *outages.JUDGES,
     _note_waits,
     outage=Outage("hung", hinders_calls=True, keeps_waiting=True),
     teaches="hangs",
@@ -110,7 +121,6 @@ SLOWNESS: Final = _build(
     "dependency-slow",
     {"delay": {"latency": f"{SLOW_S}s"}},
     f"responded {SLOW_S:g} s late",
-    *outages.JUDGES,
     outage=Outage("was slow", hinders_calls=True),
     teaches="is slow",
     after=(REFUSAL,),

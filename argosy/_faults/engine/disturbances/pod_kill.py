@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
+from argosy._faults.engine.account import losses
 from argosy._faults.engine.application.groups import list_statuses
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.disturbance import ANY, Disturbance, Kind, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Evidence
-from argosy._faults.engine.judges import losses
 from argosy._faults.engine.strike import ActiveFault, Strike
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.types import JsonObject
@@ -79,6 +79,7 @@ POD_KILL: Final = Disturbance(
         Subject.WORKLOAD,
         order=50,
         action=_run_scenario,
+        allowers=losses.ALLOWERS,
         judges=losses.JUDGES,
         precondition=_find_obstacle,
         is_lasting=lambda topology, workload: topology.find_risk(workload) is not None,

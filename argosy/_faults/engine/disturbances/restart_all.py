@@ -3,9 +3,12 @@
 That finds workloads which wait for each other, because none of them is there first.
 """
 
+from collections.abc import Iterator
 from typing import Final
 
 from argosy._diagnosis.why.rules.phrases import pluralize
+from argosy._faults.engine.account import outages
+from argosy._faults.engine.account.allowances import Allowance, Rule
 from argosy._faults.engine.application.groups import Group
 from argosy._faults.engine.application.patience import measure_start_s
 from argosy._faults.engine.bench import Bench
@@ -14,7 +17,7 @@ from argosy._faults.engine.causes.explain import build_scene
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.disturbances.dependency_replacement import find_unused_pvc
 from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Outage
-from argosy._faults.engine.judges.recovery import judge_recovery
+from argosy._faults.engine.judges.recovery import describe_recovery
 from argosy._kube.objects import conditions, meta
 
 
@@ -69,6 +72,11 @@ async def _await_starts(bench: Bench, workloads: list[str], wanted: int, patienc
         most = max(most + 1, count_ready())
 
 
+def _allow(evidence: Evidence) -> Iterator[Allowance]:
+    yield from outages.allow_errors(evidence, Rule.ALL_RESTARTED)
+    yield from outages.allow_unreadiness(evidence, Rule.ALL_RESTARTED)
+
+
 def _explain(evidence: Evidence, _failure: Failure, usual: list[Cause]) -> list[Cause]:
     return list(explain_circular_wait(build_scene(evidence), evidence)) or usual
 
@@ -81,7 +89,8 @@ RESTART_ALL: Final = Disturbance(
         Subject.APPLICATION,
         order=93,
         action=_run_scenario,
-        judges=(judge_recovery,),
+        allowers=(_allow, outages.allow_all_to_exit),
+        judges=(describe_recovery,),
         precondition=_find_obstacle,
         outage=Outage("was restarting as a whole", ending="the new pods had started"),
         explain=_explain,

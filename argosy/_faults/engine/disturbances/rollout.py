@@ -9,6 +9,7 @@ from typing import Final
 from argosy._base.component_pods import RESTARTED_AT_ANNOTATION
 from argosy._base.host import real_host
 from argosy._diagnosis.why.rules.phrases import pluralize
+from argosy._faults.engine.account import changes
 from argosy._faults.engine.bench import Bench, NotCovered
 from argosy._faults.engine.changes.change import Change, NoEffect, Stuck, list_names
 from argosy._faults.engine.changes.restart_requests import (
@@ -22,7 +23,6 @@ from argosy._faults.engine.changes.runner import ChangeRunner
 from argosy._faults.engine.disturbance import ALL, Disturbance, Kind, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Evidence
 from argosy._faults.engine.interrupt import Interrupted
-from argosy._faults.engine.judges import changes
 from argosy._faults.engine.under_traffic import prepare_change, run_change
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.errors import ApiError
@@ -197,6 +197,7 @@ ROLLOUT: Final = Disturbance(
         Subject.WORKLOAD,
         order=80,
         action=_run_scenario,
+        allowers=changes.ALLOWERS,
         judges=changes.JUDGES,
         is_lasting=lambda topology, workload: topology.find_risk(workload) is not None,
     ),

@@ -2,13 +2,13 @@
 
 from typing import Final
 
+from argosy._faults.engine.account import changes
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.changes.change import Change, NoEffect
 from argosy._faults.engine.changes.guard import list_replicas, wait_for_copies
 from argosy._faults.engine.changes.runner import ChangeRunner
 from argosy._faults.engine.disturbance import ALL, Disturbance, Kind, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Evidence
-from argosy._faults.engine.judges import changes
 from argosy._faults.engine.under_traffic import prepare_change, run_change
 from argosy._kube.objects import meta, storage
 from argosy._kube.objects.types import JsonObject
@@ -127,6 +127,7 @@ SCALE_DOWN: Final = Disturbance(
         Subject.COMPONENT,
         order=70,
         action=_run_scenario,
+        allowers=changes.ALLOWERS,
         judges=changes.JUDGES,
         precondition=_find_obstacle,
     ),

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from argosy._base.tasks import background
 from argosy._diagnosis.why.rules.phrases import pluralize
+from argosy._faults.engine.account import changes
 from argosy._faults.engine.application.groups import list_statuses
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.changes.change import Change, NoEffect, list_names
@@ -17,7 +18,6 @@ from argosy._faults.engine.changes.runner import ChangeRunner, StepFailed
 from argosy._faults.engine.disturbance import ALL, Disturbance, Kind, Phase, Scenario, Subject
 from argosy._faults.engine.disturbances.rollout import ROLLOUT
 from argosy._faults.engine.evidence import Category, Evidence
-from argosy._faults.engine.judges import changes
 from argosy._faults.engine.under_traffic import prepare_change, run_change
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
@@ -212,6 +212,7 @@ STEP: Final = Disturbance(
         Subject.STEP,
         order=1,
         action=_run_scenario,
+        allowers=changes.ALLOWERS,
         judges=changes.JUDGES,
         makes_version=True,
         # What it has changed may affect only the next pod to start.

@@ -5,10 +5,9 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from argosy._diagnosis.traffic.samples import Outcome
 from argosy._diagnosis.traffic.scene import group
-from argosy._faults.engine.evidence import Evidence, Failure, Symptom, Write
-from argosy._faults.engine.judges.judgement import Judgement, blame_load, combine
+from argosy._faults.engine.evidence import Evidence, Failure, Write
+from argosy._faults.engine.judges.judgement import Judgement
 
 
 class Acknowledgeable(Protocol):
@@ -65,20 +64,9 @@ def describe_lost(lost: Sequence[Write], writes: Sequence[Write]) -> str:
     )
 
 
-def judge_writes(evidence: Evidence) -> Judgement[Failure]:
-    """Require that the request of `--eventually` succeeds for every acknowledged key at the scenario's end."""
-    by_request = group(evidence.writes, lambda each: (each.request.name, each.read_name))
-    return combine(_judge_request(evidence, each) for each in by_request.values())
-
-
-def _judge_request(evidence: Evidence, writes: Sequence[Write]) -> Judgement[Failure]:
-    if not (missing := list_lost(writes)):
-        return Judgement(covered=[f"all {len(writes)} acknowledged keys were found"])
-    if not (lost := [each for each in missing if each.last_read]):
-        return blame_load(f"{len(missing)} keys were not looked for in time")
-    text = describe_lost(lost, writes)
-    if evidence.is_overloaded and all(
-        each.last_read and each.last_read.outcome is Outcome.TIMED_OUT for each in lost
-    ):
-        return blame_load(text)
-    return Judgement([Failure(Symptom.LOST_WRITES, text, is_lasting=True, writes=lost)])
+def count_writes(evidence: Evidence) -> Judgement[Failure]:
+    """Say how many keys each request of `--eventually` has found, if it has found all."""
+    by_request = group(evidence.writes, lambda each: (each.request.name, each.read_name)).values()
+    return Judgement(
+        covered=[f"all {len(each)} acknowledged keys were found" for each in by_request if not list_lost(each)]
+    )

@@ -49,22 +49,3 @@ def combine[Finding](judgements: Iterable[Judgement[Finding]]) -> Judgement[Find
 def blame_load(reason: str) -> Judgement[Failure]:
     """Return the doubt for what a busy machine has caused."""
     return Judgement(doubts=[f"{BUSY}: {reason}"], is_busy=True)
-
-
-def all_of(*judges: Judge) -> Judge:
-    """Return the judge that asks all of these."""
-    return lambda evidence: combine(judge(evidence) for judge in judges)
-
-
-def first_of(*judges: Judge) -> Judge:
-    """Return the judge that stops at the first objection, because what the later ones see only follows from it."""
-
-    def ask_in_turn(evidence: Evidence) -> Judgement[Failure]:
-        asked = []
-        for judge in judges:
-            asked.append(judge(evidence))
-            if asked[-1].findings or asked[-1].doubts:
-                break
-        return combine(asked)
-
-    return ask_in_turn

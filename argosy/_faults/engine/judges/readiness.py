@@ -5,19 +5,21 @@ from collections.abc import Iterator
 from argosy._diagnosis.traffic.scene import group, shorten
 from argosy._faults.engine.application.patience import measure_start_s
 from argosy._faults.engine.evidence import Cause, Evidence, Failure, PodTimeline
-from argosy._faults.engine.judges.bursts import MAX_CPU_USE, BurstFacts
+from argosy._faults.engine.judges.bursts import is_busy
 from argosy._faults.engine.judges.judgement import Judgement
 
 
 def judge_readiness_under_load(evidence: Evidence) -> Judgement[Failure]:
     """Find the servers that had no ready pod during a burst, unless this machine was busy."""
-    is_busy = evidence.is_overloaded or evidence.read_own(BurstFacts).cpu_use > MAX_CPU_USE
-    return Judgement(risks=[] if is_busy else list(_explain_burst(evidence)))
+    # A restart makes a pod unready too, and is a finding already.
+    return Judgement(risks=[] if is_busy(evidence) or evidence.list_restarted() else list(_explain_burst(evidence)))
 
 
 def judge_readiness_at_start(evidence: Evidence) -> Judgement[Failure]:
     """Find the new pods that needed an optional dependency to become ready, unless this machine was busy."""
-    return Judgement(risks=[] if evidence.is_overloaded else list(_explain_start(evidence)))
+    return Judgement(
+        risks=[] if evidence.is_overloaded or not evidence.has_recovered else list(_explain_start(evidence))
+    )
 
 
 def _explain_burst(evidence: Evidence) -> Iterator[Cause]:

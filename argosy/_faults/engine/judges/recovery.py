@@ -1,34 +1,21 @@
-"""Judges whether errors have ended once their reason had gone, after a loss as well as after an outage."""
+"""Says whether errors have ended once their reason had gone, after a loss as well as after an outage."""
 
 from collections.abc import Sequence
 
-from argosy._faults.engine.evidence import Evidence, Failure, Request, Symptom
+from argosy._faults.engine.evidence import Dependency, Evidence, Failure, Request
 from argosy._faults.engine.judges.judgement import Judgement
-from argosy._faults.engine.judges.requests import MAX_QUIET_S, describe_losses, list_failed
+from argosy._faults.engine.judges.requests import list_failed
 
 
-def judge_recovery(evidence: Evidence) -> Judgement[Failure]:
-    """Allow errors until Kubernetes has noticed a loss or the fault is healed, and require them to end then."""
+def describe_recovery(evidence: Evidence) -> Judgement[Failure]:
+    """Say how many requests failed, and when the errors ended."""
     sent = [each for each in evidence.list_sent() if each.name not in evidence.excused]
-    since_s, outage = evidence.noticed_s or evidence.healed_s, evidence.outage
-    if evidence.has_recovered:
-        event = "Kubernetes noticed" if evidence.noticed_s else outage.ending or "it returned"
-        return Judgement(covered=[_describe_errors(sent, since_s, event)])
-    returned = outage.ending or f"{evidence.subject or outage.name} had returned"
-    event = "Kubernetes had noticed" if evidence.noticed_s else returned
-    after = [each for each in sent if each.sent_s > since_s]
-    last_s = max((each.sent_s for each in after), default=since_s)
-    # Earlier errors may have ended in time, while only a pod's readiness is missing.
-    if not (failed := [each for each in list_failed(after) if each.sent_s > last_s - 2 * MAX_QUIET_S]):
-        return Judgement()
-    recent = [each for each in after if each.sent_s >= failed[0].sent_s]
-    text = f"{last_s - since_s:.0f} s after {event}, still {describe_losses(failed, recent)}"
-    pods = sorted({each.pod for each in failed if each.pod})
-    return Judgement([Failure(Symptom.LASTING_ERRORS, text, failed, pods, is_lasting=True)])
+    event = "Kubernetes noticed" if evidence.noticed_s else evidence.outage.ending or "it returned"
+    return Judgement(covered=[_describe_errors(sent, evidence.noticed_s or evidence.healed_s, event)])
 
 
-def explain_lost_data(evidence: Evidence) -> str | None:
-    """Say that a dependency has lost its data, if its clients have reconnected and the application still fails."""
+def find_lost_data(evidence: Evidence) -> Dependency | None:
+    """Return the dependency that has lost its data, if its clients have reconnected and still fail."""
     own = (each for each in evidence.dependencies if each.workload == evidence.subject)
     dependency = evidence.dependency or next(own, None)
     if not (evidence.trouble and evidence.data_at_risk and dependency):
@@ -45,10 +32,7 @@ def explain_lost_data(evidence: Evidence) -> str | None:
         )
         for each in clients
     )
-    if not clients or not all(have_reconnected):
-        return None
-    loss = f"{dependency.name} has lost its data: {evidence.data_at_risk}"
-    return f"the application reconnected but still fails, probably because {loss}"
+    return dependency if clients and all(have_reconnected) else None
 
 
 def _describe_errors(sent: Sequence[Request], since_s: float, event: str) -> str:

@@ -1,11 +1,10 @@
-"""Judges a scenario that may lose no request for stalls. Users see one as an outage, even if every answer arrives."""
+"""Finds stalls. Users see one as an outage, even if every answer arrives."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from argosy._faults.engine.evidence import Evidence, Failure, Request, Symptom
-from argosy._faults.engine.judges.judgement import Judgement, blame_load
+from argosy._faults.engine.evidence import Evidence, Request
 
 MAX_LONGER_S: Final = 5.0
 """How much longer than without faults the answers may stop."""
@@ -19,21 +18,14 @@ class Pause(NamedTuple):
     waiting: Sequence[Request]
 
 
-def judge_stalls(evidence: Evidence, excused: Iterable[tuple[float, float]] = ()) -> Judgement[Failure]:
-    """Require that the answers to each request keep coming. A slow request is fine, as long as it is steady."""
-    excused = list(excused)
+def list_stalls(evidence: Evidence) -> Iterator[Pause]:
+    """Yield the times in which the answers to a request stopped. A slow request is fine, as long as it is steady."""
     for name in sorted({each.name for each in evidence.requests}):
         usual_s = max((each.length_s for each in list_pauses(evidence.baseline, name)), default=0.0)
         for pause in list_pauses(evidence.requests, name):
-            ended_s = pause.begun_s + pause.length_s
-            is_excused = any(start_s <= ended_s and pause.begun_s <= end_s for start_s, end_s in excused)
-            if pause.length_s < usual_s + MAX_LONGER_S or ended_s < evidence.fault_s or is_excused:
-                continue
-            text = f"{name} got no answer for {pause.length_s:.0f} s"
-            if evidence.is_overloaded:
-                return blame_load(text)
-            return Judgement([Failure(Symptom.STALL, text, pause.waiting)])
-    return Judgement()
+            is_long = pause.length_s >= usual_s + MAX_LONGER_S
+            if is_long and pause.waiting and pause.begun_s + pause.length_s >= evidence.fault_s:
+                yield pause
 
 
 def list_pauses(requests: Iterable[Request], name: str) -> list[Pause]:

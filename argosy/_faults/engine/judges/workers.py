@@ -1,24 +1,19 @@
-"""Judges the work that no request shows: a pod that exchanged data with a dependency must do so again."""
+"""Follows the work that no request shows: a pod that exchanged data with a dependency must do so again."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 
-from argosy._faults.engine.evidence import Evidence, Exchange, Failure, Symptom
+from argosy._faults.engine.evidence import Evidence, Exchange, Failure
 from argosy._faults.engine.judges.judgement import Judgement
 
 
-def judge_exchanges(evidence: Evidence) -> Judgement[Failure]:
-    """Require that the exchanges from before the fault go on after the recovery."""
+def describe_exchanges(evidence: Evidence) -> Judgement[Failure]:
+    """Say which workers went on with their work after the recovery."""
     if evidence.resumed is None:
         return Judgement()
-    failures = []
-    for each in list_silent(evidence, evidence.resumed):
-        how = " on a long-lived connection" if each.kept else ""
-        text = f"{each.workload} had exchanged data with {each.dependency}{how}, and did not do so again"
-        failures.append(Failure(Symptom.SILENT, text, pods=each.pods))
     thinned = {each.workload for each in list_thinned(evidence.exchanges, evidence.resumed)}
     working = sorted({each.workload for each in evidence.resumed if each.workload in evidence.workers} - thinned)
-    return Judgement(failures, covered=[f"{', '.join(working)} worked afterwards"] if working else [])
+    return Judgement(covered=[f"{', '.join(working)} worked afterwards"] if working else [])
 
 
 def list_silent(evidence: Evidence, resumed: Sequence[Exchange]) -> list[Exchange]:

@@ -17,7 +17,9 @@ OWN = {
     UpgradeFacts: UpgradeFacts({}),
 }
 """The usual facts of the scenarios that have their own."""
-UNDER_TRAFFIC = [name for name, each in SCENARIOS.items() if each.category is not Category.EXPERIMENT]
+UNDER_TRAFFIC = [
+    name for name, each in SCENARIOS.items() if each.category not in (Category.EXPERIMENT, Category.CALM)
+]
 PVC = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
 EMPTY_DIR = {"name": "scratch", "emptyDir": {}}
 

@@ -10,7 +10,7 @@ import yaml
 
 from argosy._base.verdict import Verdict
 from argosy._faults.check.judging.acceptance import Acceptance, Policy, Spellings, parse_findings
-from argosy._faults.check.judging.attempts import Attempt
+from argosy._faults.check.judging.attempts import Attempt, settle
 from argosy._faults.check.judging.keys import sort_causes
 from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.check.result import CheckResult
@@ -39,17 +39,21 @@ def fail(kind: str, workload: str, others: tuple[str, ...] = (API, ADMIN)) -> At
     return assess_evidence(evidence(kind, requests, subject=subject, serving=serving))
 
 
+def decide(policy: Policy, attempt: Attempt) -> str:
+    return settle([attempt], set(), (), policy.accepts_finding).outcome
+
+
 @pytest.mark.parametrize("kind", ["rollout", "drain"])
 def test_a_failure_without_a_cause_is_accepted_only_for_its_own_workload(kind: str) -> None:
     (key,) = fail(kind, ADMIN).keys
     assert str(key) == f"lost-requests in {kind} {ADMIN}"
-    assert [accepting(str(key)).decide(fail(kind, each)) for each in (ADMIN, API)] == ["accepted", "failed"]
+    assert [decide(accepting(str(key)), fail(kind, each)) for each in (ADMIN, API)] == ["accepted", "failed"]
 
 
 @pytest.mark.parametrize("former", ["lost-requests in drain", digest("lost-requests drain ")])
 def test_an_entry_without_a_workload_counts_only_if_there_is_no_other(former: str) -> None:
     policy, attempt = accepting(former), fail("drain", API)
-    assert (policy.decide(fail("drain", API, (API,))), policy.decide(attempt)) == ("accepted", "failed")
+    assert (decide(policy, fail("drain", API, (API,))), decide(policy, attempt)) == ("accepted", "failed")
     seen = [Spellings.of_finding(attempt, attempt.findings[0], *attempt.keys)]
     (warning,) = policy.list_outdated(seen, is_complete=False)
     assert warning.endswith(f"write `lost-requests in drain {API}`")

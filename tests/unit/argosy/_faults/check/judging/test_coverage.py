@@ -6,11 +6,10 @@ from dataclasses import replace
 import pytest
 
 from argosy._diagnosis.pod_facts import PodFacts
-from argosy._diagnosis.traffic.timelines import Exit
 from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.attempts import Attempt
 from argosy._faults.check.judging.conclusion import conclude
-from argosy._faults.check.judging.coverage import list_crashes, list_gaps, list_unrun, list_untested
+from argosy._faults.check.judging.coverage import list_gaps, list_unrun, list_untested
 from argosy._faults.check.judging.records import Record
 from argosy._faults.check.logbook import Decision, Obstacle, Reason, Run
 from argosy._faults.check.planning import Planned, parse_planned, plan_stages
@@ -58,29 +57,6 @@ def test_a_worker_with_an_idle_connection_is_not_covered() -> None:
     for exchanges in ([], [Exchange("deployment/mailer", "db", ("mailer-0",))]):
         records = [record(parse_planned("rollout:deployment/mailer"), "passed", exchanges=exchanges)]
         assert any("was idle" in each for each in list_untested(topology, records)) is not bool(exchanges)
-
-
-@pytest.mark.parametrize(
-    ("kind", "workload", "fields", "is_named"),
-    [
-        ("rollout", "deployment/cron", {}, True),
-        ("pod-kill", "deployment/cron", {}, False),
-        ("rollout", "deployment/mailer", {}, False),  # The change may have replaced its dependency.
-        ("rollout", "statefulset/db", {}, False),
-        ("rollout", "deployment/cron", {"starts": [(0.0, "api")], "deleted_s": 106.0}, False),
-        ("rollout", "deployment/cron", {"ready": [(0.0, False), (108.0, True)]}, False),
-        ("rollout", "deployment/cron", {"exits": [Exit("api", 90.0, 1)]}, False),
-    ],
-)
-def test_a_crash_that_nothing_has_caused_leaves_a_doubt(
-    kind: str, workload: str, fields: dict, is_named: bool
-) -> None:
-    facts = {"mailer-0": PodFacts(connections=(made("10.244.1.0"),))}
-    pods = [pod("deployment/mailer"), pod("deployment/cron", ip="10.244.2.0"), pod("statefulset/db", ip="10.244.1.0")]
-    crashing = {"starts": [(0.0, "api"), (106.0, "api")], "exits": [Exit("api", 105.0, 1)]} | fields
-    run = evidence(kind, [], [timeline("x", workload, **crashing)], hit=["x"])
-    records = [Record(Decision(Planned(kind)), Attempt(Run(Planned(kind), "", run), "passed", ""))]
-    assert bool(list_crashes(learn(pods, PodFacts(), more_facts=facts), records)) is is_named
 
 
 def test_each_scenario_that_only_names_must_run() -> None:

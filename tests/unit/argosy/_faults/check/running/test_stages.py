@@ -50,7 +50,7 @@ def define(name: str, length_s: float = 10, subject: Subject = Subject.APPLICATI
     def explain(*_: object) -> list[Cause]:
         return [Cause("rule", API, "", fix=FIX)]
 
-    scenario = Scenario(name, "", subject, 0, act, (lambda each: each.own,), explain=explain, **properties)
+    scenario = Scenario(name, "", subject, 0, act, explain=explain, **properties)
     return Disturbance(Category.CHANGE, scenario)
 
 
@@ -62,6 +62,7 @@ ROLL = define("roll", subject=Subject.WORKLOAD)
 DRAIN, LONG, SMALL = define("drain", 15), define("long", 200), define("small")
 LARGE = define("large", covers=(SMALL,))
 UPGRADE = define("upgrade", is_lasting=always, trial_with=ROLL)
+CALM = Disturbance(Category.CALM, Scenario("without-faults", "", Subject.CLUSTER, 0, AsyncMock()))
 
 
 @dataclass
@@ -111,10 +112,12 @@ class Machine:
             self.patched.append(bench.lane)
 
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(planning, "_CATALOG", {each.scenario.name: each for each in catalog})
+            patch.setattr(planning, "_CATALOG", {each.scenario.name: each for each in (*catalog, CALM)})
             patch.setattr(planning, "SCENARIOS", {name: planning.Planned(name) for name in planning._CATALOG})
             patch.setattr("argosy._faults.check.judging.records.SCENARIOS", planning.SCENARIOS)
+            patch.setattr("argosy._faults.check.judging.attempts.judge", lambda run, *_: run.own or Judgement())
             patch.setattr(trials, "_apply", apply)
+            patch.setattr(attempts, "read_last_words", AsyncMock(return_value={}))
             patch.setattr(attempts, "find_exchanges", AsyncMock(return_value=[]))
             patch.setattr(attempts, "await_recovery", AsyncMock())
             patch.setattr(attempts, "repair", AsyncMock())

@@ -164,14 +164,6 @@ def test_failure_that_other_pods_share_is_not_blamed_on_a_shutdown() -> None:
     assert f"{GET} failed (3 HTTP 500)" in facts[0] and "was deleted after 5.0 s" in facts[2]
 
 
-def test_requests_without_a_cause_are_counted() -> None:
-    run = Scenario("rollout")
-    run.delete(run.old[0], 105, 105.1)
-    run.send(run.old[0], [105.5], "HTTP 502")
-    run.send(run.old[1], [120], "HTTP 500")
-    assert only(run.explain(), "exits-while-endpoint").text.endswith("no cause was found for 1 of the 2 requests")
-
-
 def test_stop_of_a_pod_further_along() -> None:
     run = Scenario("step")
     run.use_db()

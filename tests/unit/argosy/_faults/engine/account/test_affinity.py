@@ -6,7 +6,7 @@ import pytest
 
 from argosy._diagnosis.traffic.samples import Via
 from argosy._faults.engine.evidence import Dependency
-from argosy._faults.engine.judges.losses import judge_survivors
+from tests.unit.argosy._faults.engine.account.test_verdict import judge
 from tests.unit.argosy._faults.engine.builders import NAME, evidence, pod, service, stream, timeline
 
 
@@ -29,4 +29,4 @@ def test_only_requests_that_affinity_ties_to_the_lost_pod_may_all_fail(affinity,
         {NAME: [serving]},
         [Dependency("api", ("deployment/front",), "deployment/api")],
     )
-    assert bool(judge_survivors(found).findings) is has_failed
+    assert bool(judge(found).findings) is has_failed

@@ -7,10 +7,10 @@ import pytest
 
 from argosy._diagnosis.traffic.samples import Via
 from argosy._faults.check.planning import SCENARIOS
+from argosy._faults.engine.account import verdict
 from argosy._faults.engine.application.observer import ProbeKey
 from argosy._faults.engine.evidence import Dependency, Exit, Symptom
 from argosy._faults.engine.holding import ProbeWatch
-from argosy._faults.engine.judges import verdict
 from argosy._faults.engine.judges.requests import is_quiet
 from argosy._faults.engine.needs import describe_need
 from tests.unit.argosy._faults.engine.builders import NAME, UNDER_TRAFFIC, evidence, stream, timeline
@@ -20,7 +20,8 @@ LEAVING = [timeline("a", deleted_s=101.0, endpoint=[(0.0, True), (107.0, False)]
 
 
 def judge(found, **fields):
-    return verdict.judge(replace(found, **fields), SCENARIOS[found.kind].scenario.judges)
+    found, scenario = replace(found, **fields), SCENARIOS[found.kind].scenario
+    return verdict.judge(found, verdict.draw_account(found, scenario.allowers), scenario.judges)
 
 
 def symptoms(found, **circumstances) -> list[Symptom]:
@@ -112,8 +113,12 @@ def test_only_an_optional_dependency_may_fail_no_request(kind: str) -> None:
     ]
 
 
-def test_a_restart_counts_only_during_the_scenario_and_in_a_pod_that_the_fault_concerns() -> None:
-    for name, at_s, expected in (("a", 105.0, [Symptom.RESTARTS]), ("a", 50.0, []), ("other", 105.0, [])):
+def test_a_restart_counts_during_the_scenario_in_any_pod() -> None:
+    for name, at_s, expected in (
+        ("a", 105.0, [Symptom.RESTARTS]),
+        ("a", 50.0, []),
+        ("other", 105.0, [Symptom.RESTARTS]),
+    ):
         pods = [timeline(name, exits=[Exit("api", at_s, 1)])]
         assert symptoms(evidence("dns-fails", GOOD, pods, hit=["a"])) == expected
 
@@ -155,7 +160,7 @@ def test_a_change_must_finish_unless_the_cluster_has_no_room_or_no_time() -> Non
 
 def test_a_kept_connection_that_closes_before_any_pod_is_a_doubt() -> None:
     judgement = judge(evidence("rollout", GOOD + stream(102, 103, "EOF", [""], is_reused=True)))
-    assert not judgement.findings and "closed before they reached a pod" in judgement.doubts[0]
+    assert not judgement.findings and "they reached no pod" in judgement.doubts[0]
 
 
 def test_a_pod_that_started_without_its_dependency_may_restart_but_must_serve() -> None:

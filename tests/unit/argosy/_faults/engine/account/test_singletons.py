@@ -10,7 +10,7 @@ from argosy.deploy.faults.fault import FaultError
 from tests.unit.argosy._faults.engine.builders import NAME, assess_evidence, evidence, stream, timeline
 
 SINGLETON = {"deployment/api": [NAME]}
-INTERRUPTED = [*stream(97, 101), *stream(101, 106, "HTTP 503"), *stream(106, 130)]
+INTERRUPTED = [*stream(97, 101), *stream(101, 106, "HTTP 503", [""]), *stream(106, 130)]
 
 
 @pytest.fixture(autouse=True)
@@ -34,7 +34,7 @@ def test_an_interruption_passes_only_if_it_is_declared_and_ends(kind: str) -> No
     outcome, text = decide(kind)
     assert outcome == "passed" and "not counting 50 that failed within 5 s" in text
     assert decide(kind, singletons={})[0] == "failed"
-    assert decide(kind, singletons={"deployment/api": ["GET service/other/"]})[0] == "failed"
+    assert decide("rollout", singletons={"deployment/api": ["GET service/other/"]})[0] == "failed"
     lasting = [*stream(97, 101), *stream(101, 130, "HTTP 503")]
     assert decide(kind, lasting, has_recovered=False, trouble="requests fail")[0] == "failed"
 
@@ -67,3 +67,12 @@ def test_a_singleton_excuses_the_requests_that_reach_it_through_others() -> None
     for word, problem in (("web", "it has 2 pods"), ("apy", "expected one of the workloads deployment/api")):
         with pytest.raises(FaultError, match=problem):
             find_singletons([word], topology, survey)
+
+
+def test_errors_of_its_pod_count_while_that_should_serve() -> None:
+    assert decide("rollout", [*INTERRUPTED, *stream(105.5, 106, "HTTP 500", ["b"])])[0] == "failed"
+
+
+@pytest.mark.parametrize("kind", ["rollout", "pod-kill"])
+def test_it_may_be_away_only_for_its_limit(kind: str) -> None:
+    assert [decide(kind, max_downtimes_s={"deployment/api": each})[0] for each in (30, 2)] == ["passed", "failed"]

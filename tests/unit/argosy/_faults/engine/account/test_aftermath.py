@@ -11,6 +11,7 @@ from argosy._faults.engine.evidence import Dependency, Exchange, Exit, PodTimeli
 from argosy._faults.engine.exchanges import Link, Tally, find_exchanges, read_use
 from argosy._faults.engine.judges.crashes import has_stayed_up, list_broken_additions
 from argosy._faults.engine.needs import measure_needs
+from tests.unit.argosy._faults.engine.account.test_verdict import GOOD, judge, symptoms
 from tests.unit.argosy._faults.engine.builders import (
     NAME,
     UNDER_TRAFFIC,
@@ -22,7 +23,6 @@ from tests.unit.argosy._faults.engine.builders import (
     stream,
     timeline,
 )
-from tests.unit.argosy._faults.engine.judges.test_verdict import GOOD, judge, symptoms
 
 API, WORKER = "deployment/api", "deployment/worker"
 DB = Dependency("db", (API, WORKER), "deployment/db", ports=(5432,), replicas=1)
@@ -162,13 +162,11 @@ def test_no_scenario_passes_and_leaves_the_application_broken(kind: str) -> None
     assert symptoms(evidence(kind, GOOD, trouble="a is not ready", gap="no request used it"))
 
 
-@pytest.mark.parametrize(("connected_s", "is_blamed"), [(112.0, False), (50.0, True)])
-def test_lost_data_is_not_the_fault_of_an_application_that_has_reconnected(connected_s, is_blamed: bool) -> None:
+@pytest.mark.parametrize(("connected_s", "symptom"), [(112.0, Symptom.LOST_DATA), (50.0, Symptom.LASTING_ERRORS)])
+def test_lost_data_is_the_finding_if_the_application_has_reconnected(connected_s, symptom: Symptom) -> None:
     facts = {"a": [PodFacts(connections=(Connections("TCP", "10.0.0.1", 5432, "connected", 1, 0, connected_s),))]}
     fields = {"has_recovered": False, "trouble": "it fails", "data_at_risk": "it has no PVC", "dependency": DB}
-    judgement = judge(evidence("dependency-restarts", stream(100, 130, "HTTP 500"), facts=facts, **fields))
-    assert bool(judgement.findings) is is_blamed
-    assert any("db has lost its data" in each for each in judgement.gaps) is not is_blamed
+    assert symptoms(evidence("dependency-restarts", stream(100, 130, "HTTP 500"), facts=facts, **fields)) == [symptom]
 
 
 def test_errors_that_outlast_a_change_need_no_repetition() -> None:
