@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -14,6 +14,9 @@ from argosy._kube.objects.merge_patch import apply_merge_patch
 
 HERE = Path(__file__).parent
 type Values = dict[str, Any]
+OF_STOPPING = ("exits-while-endpoint", "drops-kept-connections", "ignores-sigterm")
+NOT_OF_ONE_POD = ("recreate-strategy", "max-unavailable", "no-room-to-surge")
+"""The downtime of the first two is what a singleton declares, and the last needs a pod on every node."""
 
 
 class Sort(StrEnum):
@@ -22,6 +25,8 @@ class Sort(StrEnum):
     CORRECT = "correct"
     MANIFEST = "manifest"
     PROGRAM = "program"
+    TOLERATED = "tolerated"
+    """A mistake of a rollout, beside an accepted other finding or in a singleton."""
 
 
 class Change(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
@@ -106,6 +111,8 @@ class Case:
     def sort(self) -> Sort:
         if not self.mistake:
             return Sort.CORRECT
+        if "+" in self.mistake:
+            return Sort.TOLERATED
         changes = (*self.changes, *self.step)
         is_program = any(not name.endswith(".yaml") for each in changes for name in each.replace)
         return Sort.PROGRAM if is_program or any("files" in each.values for each in changes) else Sort.MANIFEST
@@ -170,12 +177,38 @@ def _combine(name: str, mistake: Mistake, app: str, variant: Variant) -> Case:
     )
 
 
+def _add_tolerances(case: Case) -> Iterator[Case]:
+    """Yield a mistake that fails a rollout beside an accepted other one, and in a singleton. Neither may hide it."""
+    rule, workload, is_risk = case.expected[0]
+    if is_risk or not any(each.startswith("--only=rollout") for each in case.flags):
+        return
+
+    def vary(name: str, flag: str, change: Values) -> Case:
+        own = Change(values={"workloads": {workload.partition("/")[2]: change}})
+        return replace(
+            case, mistake=f"{case.mistake}+{name}", flags=[*case.flags, flag], changes=[*case.changes, own]
+        )
+
+    if rule in OF_STOPPING:
+        yield vary(
+            "accepted", f"--accept=publishes-unready-pods {workload}", {"service": {"publishNotReadyAddresses": True}}
+        )
+    elif workload.endswith(f"/{case.application.server}"):
+        first = next(iter(case.application.values["workloads"][case.application.server]["containers"]))
+        yield vary(
+            "accepted", f"--accept=exits-while-endpoint {workload}", {"containers": {first: {"lifecycle": None}}}
+        )
+    if rule not in NOT_OF_ONE_POD:
+        yield vary("singleton", f"--singleton={workload}", {"spec": {"replicas": 1}})
+
+
 def _list_cases() -> Iterator[Case]:
     for name, each in load_applications().items():
         yield Case(name, None, each.dependencies, each.requests, step=[each.step] if each.step else [])
     for path in sorted(HERE.glob("mistakes/*.yaml")):
         for name, mistake in msgspec.convert(_read(path), dict[str, Mistake]).items():
-            yield from (_combine(name, mistake, app, variant) for app, variant in mistake.apps.items())
+            for case in (_combine(name, mistake, app, variant) for app, variant in mistake.apps.items()):
+                yield from (case, *_add_tolerances(case))
 
 
 @functools.cache

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Any
 
-from tests.exam.cases import Case, Finding
+from tests.exam.cases import Case, Finding, Sort
 
 type Result = Mapping[str, Any]
 """What `argosy check -o json` prints."""
@@ -25,6 +25,8 @@ class Grade(StrEnum):
 OF_MISTAKES = (Grade.RIGHT_CAUSE, Grade.REFUSED, Grade.CAUGHT_OTHERWISE, Grade.INCONCLUSIVE, Grade.MISSED)
 OF_APPLICATIONS = (Grade.PASSED, Grade.INCONCLUSIVE, Grade.FAILED)
 GOOD = (Grade.RIGHT_CAUSE, Grade.REFUSED, Grade.PASSED)
+OF_CHANCE = ("rare-lost-request", "rare-unreadiness")
+"""These risks report one event that really happened, and that may happen to any application."""
 NO_VERDICT = "no-verdict"
 """What a mistake finds if the application never works, so that the check must refuse to judge it."""
 
@@ -34,7 +36,7 @@ def list_findings(case: Case, result: Result) -> set[Finding]:
     failed = (each for each in result["scenarios"] if each["outcome"] == "failed")
     failures = {Finding(each["rule"], each["workload"]) for scenario in failed for each in scenario["findings"]}
     risks = {Finding(each["rule"], each["workload"], is_risk=True) for each in result["risks"]}
-    return failures | (risks - case.known_risks)
+    return failures | {each for each in risks - case.known_risks if each.rule not in OF_CHANCE}
 
 
 def grade(case: Case, result: Result) -> Grade:
@@ -72,12 +74,13 @@ def format_table(results: Iterable[tuple[Case, Result]]) -> str:
     """Return the table in Markdown, and then the cases behind each figure that is not a good one."""
     results = sorted(results, key=lambda pair: pair[0].name)
     table, names = [f"| {'Cases':<20} | {'Result':<16} | Count |", f"|{'-' * 22}|{'-' * 18}|------:|"], []
-    for title, has_mistake, grades in (
-        ("Mistakes", True, OF_MISTAKES),
-        ("Correct applications", False, OF_APPLICATIONS),
+    for title, sorts, grades in (
+        ("Mistakes", (Sort.MANIFEST, Sort.PROGRAM), OF_MISTAKES),
+        ("Beside a tolerance", (Sort.TOLERATED,), OF_MISTAKES),
+        ("Correct applications", (Sort.CORRECT,), OF_APPLICATIONS),
     ):
         for wanted in grades:
-            own = [each for each in results if bool(each[0].mistake) == has_mistake and grade(*each) is wanted]
+            own = [each for each in results if each[0].sort in sorts and grade(*each) is wanted]
             table.append(f"| {title:<20} | {wanted:<16} | {len(own):>5} |")
             if own and wanted not in GOOD:
                 names += ["", f"{title}, {wanted}:", *(f"  {each[0].name}: {describe(*each)}" for each in own)]

@@ -1,16 +1,16 @@
 """Lets the restart of a singleton, which has one pod on purpose, interrupt the requests that need it."""
 
 import math
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 
 from argosy._diagnosis.traffic.scene import PROXY_LAG_S
 from argosy._faults.engine.account import scope
 from argosy._faults.engine.account.allowances import Allowance, Rule
-from argosy._faults.engine.account.changes import RECONNECT_S
+from argosy._faults.engine.account.changes import RECONNECT_S, describe_lost_requests
 from argosy._faults.engine.account.harms import REQUESTS, SLACK_S, Harm
 from argosy._faults.engine.causes.downtime import list_absences
-from argosy._faults.engine.causes.explain import build_scene
-from argosy._faults.engine.evidence import Category, Evidence, Failure, PodTimeline
+from argosy._faults.engine.causes.explain import build_scene, find_causes
+from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, PodTimeline
 from argosy._faults.engine.judges.judgement import Judgement
 from argosy._faults.engine.judges.requests import list_failed
 
@@ -70,3 +70,17 @@ def judge_shared_node(evidence: Evidence) -> Judgement[Failure]:
             gaps=[f"all requests need the singleton {', '.join(away)}, which was lost with {', '.join(others)}"]
         )
     return Judgement()
+
+
+def list_needless_losses(evidence: Evidence, harms: Sequence[Harm]) -> list[Cause]:
+    """Return the risks that a singleton's old pod has shown, by losing requests although its new one was ready."""
+    stopping = {each.name: each for each in evidence.pods if each.deleted_s and each.workload in evidence.singletons}
+
+    def is_needless(harm: Harm) -> bool:
+        others = (
+            each for each in evidence.pods if each.workload == stopping[harm.pod].workload and not each.deleted_s
+        )
+        return any(each.was_ready(harm.begun_s) for each in others)
+
+    lost = [each.requests[0] for each in harms if each.pod in stopping and is_needless(each)]
+    return find_causes(evidence, describe_lost_requests(evidence, lost)) if lost and evidence.is_change else []

@@ -49,10 +49,12 @@ def _judge_claim(evidence: Evidence, allowance: Allowance, harms: Sequence[Harm]
     if rule.effect is Effect.RISK:
         return Judgement(risks=describe_grace_kills(evidence, harms))
     if rule.effect is Effect.EXCUSED:
+        risks = singletons.list_needless_losses(evidence, harms) if rule is Rule.SINGLETON else []
         if not circumstance or not (failed := [each for each in harms if each.kind is Kind.FAILED_REQUEST]):
-            return Judgement()
+            return Judgement(risks=risks)
         length_s = math.ceil(max(each.ended_s for each in failed) - min(each.begun_s for each in failed))
-        return Judgement(covered=[f"not counting {len(failed)} that failed within {length_s} s {circumstance}"])
+        covered = f"not counting {len(failed)} that failed within {length_s} s {circumstance}"
+        return Judgement(covered=[covered], risks=risks)
     text = f"{describe_harms(evidence, harms)[0].text} {circumstance}".rstrip()
     text = text if rule is Rule.BUSY_MACHINE else f"{text}, but {rule.reason}"
     if rule.effect is Effect.DOUBT:

@@ -7,6 +7,7 @@ from argosy._faults.engine.application.singletons import find_singletons
 from argosy._faults.engine.application.topology import Survey, Topology
 from argosy._faults.engine.evidence import Dependency
 from argosy.deploy.faults.fault import FaultError
+from tests.support.scenarios import GET, Scenario
 from tests.unit.argosy._faults.engine.builders import NAME, assess_evidence, evidence, stream, timeline
 
 SINGLETON = {"deployment/api": [NAME]}
@@ -76,3 +77,12 @@ def test_errors_of_its_pod_count_while_that_should_serve() -> None:
 @pytest.mark.parametrize("kind", ["rollout", "pod-kill"])
 def test_it_may_be_away_only_for_its_limit(kind: str) -> None:
     assert [decide(kind, max_downtimes_s={"deployment/api": each})[0] for each in (30, 2)] == ["passed", "failed"]
+
+
+def test_what_its_old_pod_loses_beside_a_ready_new_one_is_a_risk() -> None:
+    run = Scenario("rollout", "1")
+    run.delete(run.old[0], 105, 105.1)
+    run.send(run.old[0], [105.5, 106], "HTTP 502")
+    run.send(run.add_pod("new", created_s=101, ready_s=104), range(107, 160))
+    attempt = assess_evidence(run.build(singletons={"deployment/api": [GET]}))
+    assert (attempt.outcome, [each.rule for each in attempt.risks]) == ("passed", ["exits-while-endpoint"])
