@@ -15,8 +15,8 @@ from argosy._kube.objects.merge_patch import apply_merge_patch
 HERE = Path(__file__).parent
 type Values = dict[str, Any]
 OF_STOPPING = ("exits-while-endpoint", "drops-kept-connections", "ignores-sigterm")
-NOT_OF_ONE_POD = ("recreate-strategy", "max-unavailable", "no-room-to-surge")
-"""The downtime of the first two is what a singleton declares, and the last needs a pod on every node."""
+NOT_OF_ONE_POD = ("recreate-strategy", "max-unavailable", "no-room-to-surge", "repeated-work")
+"""The downtime of the first two is what a singleton declares, and the others take several pods."""
 
 
 class Sort(StrEnum):

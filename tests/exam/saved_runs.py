@@ -52,7 +52,7 @@ def summarize(name: str) -> dict[str, Any]:
 def main() -> None:
     """Write the expected verdicts, and print the difference and the exam's table."""
     before = EXPECTED.read_text(encoding="utf-8") if EXPECTED.exists() else ""
-    after = yaml_io.dump({name: summarize(name) for name in list_names()})
+    after = yaml_io.dump({name: summarize(name) for name in list_names()}, sort_keys=False).decode()
     EXPECTED.write_text(after, encoding="utf-8")
     print("".join(difflib.unified_diff(before.splitlines(True), after.splitlines(True), "before", "now", n=6)))
     print(grades.format_table((load_cases()[name], to_json(judge_once(name))) for name in list_names()))
