@@ -49,7 +49,9 @@ def test_a_liveness_probe_that_needs_the_database_is_found_and_its_fix_is_tried(
         before = cluster.get("deployment", "api")["spec"]
         with pytest.raises(CheckFailed) as failure:
             only = ["dependency-refuses", "dependency-moves"]
-            cluster.check("deployment/api", requests="GET service/api/", only=only, report=str(tmp_path / "a.html"))
+            cluster.check(
+                "deployment/api", requests="GET service/api/", only=only, outage_s=12, report=str(tmp_path / "a.html")
+            )
         result = failure.value.result
         assert result.dependencies == {"deployment/api": ["db"]}
         assert [each.outcome for each in result.scenarios] == ["failed", "not covered"], result

@@ -86,3 +86,19 @@ def test_no_output_has_a_value_that_the_pods_have_logged(tmp_path: Path) -> None
     for logged in (b"set (redacted) file (redacted) secret (redacted)", b"sig=(redacted)", b"Session: (redacted)"):
         assert logged in logs
     assert [each for each, text in texts.items() if b"matrix-(redacted)" in text] == []
+
+
+@pytest.mark.timeout(900)
+def test_the_example_chart_is_checked_on_two_clusters_and_judged_again(tmp_path: Path) -> None:
+    argosy = [sys.executable, "-m", "argosy.cli"]
+    subprocess.run([*argosy, "examples", ".", "shop"], cwd=tmp_path, check=True, capture_output=True)
+    only = "--only=rollout:api,scale-down,pod-kill:api,dependency-slow"
+    done = check(tmp_path, "-f", "shop", "--jobs=2", "--no-fixes", "--outage=6s", only)
+    assert done.returncode == 1 and "runs scenarios too" in done.stderr, done.stderr + done.stdout
+    result = json.loads(done.stdout)
+    failed = {each["kind"]: each["findings"] for each in result["scenarios"] if each["outcome"] == "failed"}
+    assert "exits-while-endpoint deployment/api" in failed["rollout"][0]["names"], done.stderr
+    command = [*argosy, "judge", result["saved"], "-o", "json"]
+    judged = json.loads(subprocess.run(command, cwd=tmp_path, capture_output=True, check=False).stdout)
+    outcomes = ([(each["kind"], each["outcome"]) for each in one["scenarios"]] for one in (result, judged))
+    assert next(outcomes) == next(outcomes)
