@@ -109,7 +109,9 @@ class Course:
         begun_s = self.shared.logbook.started_s if installed else bench.now()
         sent = fill_requests(options, installed.values) if installed else options
         wishes = Wishes(sent.parsed_requests, bool(sent.requests), sent.headers, sent.optional, sent.singletons)
-        baseline, health_requests = await run_baseline(bench, wishes, logbook)
+        baseline, health_requests = await run_baseline(
+            bench, replace(wishes, is_copy=logbook is not self.shared.logbook), logbook
+        )
         bench.observer.calm.add_installation(begun_s, bench.calm_s)
         await complete_topology(bench)
         return Attempts(bench, self.shared, baseline, health_requests)

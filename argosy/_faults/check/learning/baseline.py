@@ -56,6 +56,8 @@ class Wishes:
     headers: Sequence[str] = field(default=(), repr=False)
     optional: Sequence[str] = ()
     singletons: Sequence[Singleton] = ()
+    is_copy: bool = False
+    """Whether it is a further cluster, so that the first one has already shown that the commands can fail."""
 
 
 async def run_baseline(bench: Bench, wishes: Wishes, logbook: Logbook) -> tuple[list[Request], set[str]]:
@@ -78,8 +80,7 @@ async def run_baseline(bench: Bench, wishes: Wishes, logbook: Logbook) -> tuple[
             "pass those that your users send, to cover more"
         )
     since_s = bench.now()
-    # A further cluster has a logbook without a target, and the first one has already tried the commands.
-    await bench.traffic.start(requests, cuts_off=bool(logbook.target))
+    await bench.traffic.start(requests, cuts_off=not wishes.is_copy)
     logbook.requests = list(bench.traffic.services)
     source = "" if wishes.traffic else " (from routes and readiness probes)"
     bench.say(f"Sending {', '.join(logbook.requests)}{source}")
