@@ -28,7 +28,7 @@ def test_a_result_is_kept_until_its_case_changes(monkeypatch: pytest.MonkeyPatch
     assert runs.read(CASE) is None
     record = runs.run(CASE)
     assert running.Runs(tmp_path, ARCHIVES).read(CASE) == record
-    assert (tmp_path / "saved/no-prestop.django.run").read_text() == "evidence"
+    assert (tmp_path / "saved/no-prestop.django.run.xz").read_text() == "evidence"
     assert runs.read(replace(CASE, changes=[Change(workload={"pdb": None})])) is None
     assert running.Runs(tmp_path, ARCHIVES, ["--strict"]).read(CASE) is None
 

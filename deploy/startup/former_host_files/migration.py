@@ -8,6 +8,7 @@ from typing import Final
 from argosy._base.errors import describe_error
 from argosy._base.files import atomic_file
 from argosy._base.files.paths import is_within
+from argosy._base.well_known import cluster_name_flag
 from argosy._kube.scheduling import uncopied_volumes
 from argosy._kube.scheduling.uncopied_volumes import Record, State, Volume
 from argosy._sdk.client import Client
@@ -94,12 +95,13 @@ async def _copy_volume(
     """Copy one volume's files, and return its resolved path. Raises CopyError or OSError."""
     record, plan = former.record, await asyncio.to_thread(make_plan, former, path, volume)
     copying.remove_staged(former.root, plan)
+    which = cluster_name_flag(layout.name)
     if record.has_run_without and plan.has_manual_copies and volume.state is State.PENDING:
         # A pod may have deleted whatever is missing now, but the copy may also have been a partial one.
         if plan.copies:
             progress.say(
                 f"Warning: {path} on {node} is left as it is, because files were copied into it by hand. It lacks "
-                f"the host's {_format_files(list(plan.copies))}. To add those, use `argosy node cp`.",
+                f"the host's {_format_files(list(plan.copies))}. To add those, use `argosy node cp{which}`.",
                 is_problem=True,
             )
         return plan.top
@@ -113,7 +115,7 @@ async def _copy_volume(
         progress.say(
             f"Warning: under Argosy 0.9.0, pods on {node} ran without the host's files in {path}. The node keeps its "
             f"own {_format_files(plan.conflicts)}. To use the host's instead, stop those pods "
-            "and copy the files with `argosy node cp`.",
+            f"and copy the files with `argosy node cp{which}`.",
             is_problem=True,
         )
     return plan.top

@@ -6,7 +6,7 @@ import os
 import tarfile
 from collections.abc import AsyncIterator
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import aiohttp
 import orjson
@@ -21,7 +21,7 @@ from argosy._sdk.pods import Pods
 from argosy._sdk.transport.http_session import WebSocketPipe
 from argosy._wire.streaming import remotecommand
 from tests.support.scene import scene, virtual_time
-from tests.unit.argosy._sdk.file_copy.test_archives import archive_of
+from tests.unit.argosy._sdk.file_copy.test_archives import archive_of, unpack
 from tests.unit.argosy._sdk.test_requests import rejection
 
 KIB = 1024
@@ -30,7 +30,8 @@ SUCCESS = pb.ExecFrame(channel=remotecommand.ERROR_CHANNEL, data=orjson.dumps(re
 
 
 def pods_with(stream) -> Pods:
-    return Client(Mock(dial=lambda *_: Mock(stream=stream)), ["api"]).pods
+    missing = AsyncMock(side_effect=rejection(errors.status_error(404, "NotFound", "no such pod")))
+    return Client(Mock(dial=lambda *_: Mock(stream=stream, unary=missing)), ["api"]).pods
 
 
 def sending(*messages: object, then_silent_s: float = 0) -> Pods:
@@ -59,7 +60,7 @@ async def test_exec_collects_sixteen_mebibytes_and_waits_a_minute() -> None:
 
 
 @scene(virtual_time)
-async def test_a_writer_waits_once_a_mebibyte_of_input_is_unsent() -> None:
+async def test_a_writer_waits_once_four_mebibytes_of_input_are_unsent() -> None:
     async def stream(_method: str, frames: AsyncIterator[bytes], **_: object) -> AsyncIterator[bytes]:
         options = orjson.loads(pb.ExecFrame.FromString(await anext(frames)).start.options_json)
         assert (options["stdin"], options["tty"]) == (True, False)
@@ -69,7 +70,7 @@ async def test_a_writer_waits_once_a_mebibyte_of_input_is_unsent() -> None:
             yield pb.ExecFrame(channel=1, data=pb.ExecFrame.FromString(await anext(frames)).data).SerializeToString()
         yield SUCCESS.SerializeToString()
 
-    data = bytes(range(256)) * 4 * KIB
+    data = bytes(range(256)) * 16 * KIB
     async with asyncio.timeout(9), pods_with(stream).open_exec("a", ["cat"], stdin=True) as process:
         await process.write(data)
         writing = asyncio.create_task(process.write(b"x"))
@@ -99,11 +100,11 @@ def test_a_copy_belongs_to_root_and_keeps_its_mode_but_stays_writable(tmp_path: 
     (tmp_path / "in").mkdir()
     for name, mode in (("a", 0o400), ("b", 0o777)):
         (tmp_path / "in" / name).touch(mode)
-    archives.pack(tmp_path / "in", "in", archive := io.BytesIO())
+    archive = io.BytesIO(b"".join([*archives.pack(tmp_path / "in", "in"), archives.END]))
     with tarfile.open(fileobj=archive) as tar:
         assert {(member.uid, member.gid) for member in tar} == {(0, 0)}
     for _ in range(2):
-        archives.unpack(archive, "in", tmp_path / "new/out")
+        unpack(archive, "in", tmp_path / "new/out")
     assert [(tmp_path / "new/out" / name).stat().st_mode & 0o777 for name in "ab"] == [0o600, 0o777]
 
 
@@ -169,7 +170,7 @@ async def test_a_download_follows_a_link_once_and_names_what_it_cannot_copy(
     *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fifo = exits(0, archive_of(("./a", tarfile.FIFOTYPE, "")).getvalue())
-    root = exits(0, archive_of(("./" + "x" * 9999, tarfile.FIFOTYPE, "")).getvalue())
+    root = exits(0, archive_of(("./" + "x" * 4094, tarfile.FIFOTYPE, "")).getvalue())
     pods, commands = running(monkeypatch, fifo, fifo, root)
     with pytest.raises(ApiError, match="neither a regular file nor a directory"):
         await pods.copy_from("a", "/run/a", tmp_path)

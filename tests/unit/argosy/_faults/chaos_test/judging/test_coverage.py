@@ -58,7 +58,7 @@ def test_the_table_shows_which_faults_hit_a_leader_and_which_a_follower() -> Non
     result.role_coverage = coverage.tabulate_roles(result, members, TARGETS, KINDS)
     rows = [line.split() for line in summarize(result).splitlines() if line.startswith("  as ")]
     assert rows == [["as", "leader", "sts/db", "1,2", "-"], ["as", "follower", "sts/db", "-", "3"]]
-    assert "<td>as follower</td>" in render_report(result)
+    assert ">as follower</td>" in render_report(result)
 
 
 @pytest.mark.parametrize("kind", ["step", "kill-operator", "scale", "kill"])

@@ -7,6 +7,7 @@ import pytest
 from argosy._diagnosis.traffic.samples import Outcome
 from argosy._faults.check.judging.attempts import Attempt
 from argosy._faults.engine.causes.explain import build_scene
+from argosy._faults.engine.causes.facts import read_output
 from argosy._faults.engine.changes.running import Failure
 from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.judges.requests import is_quiet
@@ -35,7 +36,7 @@ def test_a_few_long_runs_pass_a_rollout_without_counting_as_a_stall() -> None:
 def test_a_run_that_began_before_the_rollout_fails_it_and_shows_its_output() -> None:
     (finding,) = roll_out(run(80, 95, "earlier"), run(95, 104, "thresholds crossed"), run(104, 125)).findings
     assert finding.failure.text.startswith(f"1 of 2 runs of {NAME} failed (exited with code 99)")
-    assert finding.failure.text.endswith("thresholds crossed")
+    assert read_output(finding.failure.requests) == "thresholds crossed"
 
 
 def test_the_length_of_a_run_does_not_lengthen_a_fix() -> None:
