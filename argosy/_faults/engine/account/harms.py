@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
-from argosy._faults.engine.evidence import Category, Evidence, Exchange, Exit, PodTimeline, Request, Write
+from argosy._faults.engine.evidence import Category, Evidence, Exchange, Exit, FailedJob, PodTimeline, Request, Write
 from argosy._faults.engine.judges.durability import list_lost
 from argosy._faults.engine.judges.recovery import find_lost_data
 from argosy._faults.engine.judges.stalls import list_stalls
@@ -75,9 +75,7 @@ def list_harms(evidence: Evidence) -> list[Harm]:
     """Return the harms of a run. For the time without faults, they are those within its periods."""
     pods = [each for each in evidence.pods if _is_watched(evidence, each)]
     in_pods = (harm for each in pods for harm in (*_list_ends(evidence, each), *_list_unreadiness(evidence, each)))
-    jobs = (
-        Harm(Kind.FAILED_JOB, one.at_s, one.at_s, "", one.workload, text=one.text) for one in evidence.failed_jobs
-    )
+    jobs = (_date_failure(evidence, each) for each in evidence.failed_jobs)
     timed = [each for each in (*in_pods, *jobs) if evidence.fault_s <= each.begun_s <= evidence.ended_s + SLACK_S]
     timed += _list_requests(evidence)
     if evidence.periods:
@@ -89,6 +87,15 @@ def list_harms(evidence: Evidence) -> list[Harm]:
         *(harm for each in pods for harm in _list_killed_children(evidence, each)),
         *_list_results(evidence),
     ]
+
+
+def _date_failure(evidence: Evidence, job: FailedJob) -> Harm:
+    """Return a Job's failure. If it had begun to fail without faults, a later fault does not explain its end."""
+    pods = (each for each in evidence.pods if each.workload == job.workload and job.workload.startswith("job/"))
+    times_s = (end.at_s for each in pods for end in each.exits if end.code)
+    calm = (at_s for at_s in times_s if any(each.begun_s < at_s < each.ended_s for each in evidence.periods))
+    at_s = min(calm, default=job.at_s)
+    return Harm(Kind.FAILED_JOB, at_s, at_s, "", job.workload, text=job.text)
 
 
 def _is_within(harm: Harm, begun_s: float, ended_s: float) -> bool:

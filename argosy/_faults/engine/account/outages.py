@@ -5,7 +5,7 @@ from typing import Final
 
 from argosy._faults.engine.account import scope
 from argosy._faults.engine.account.allowances import Allowance, Rule
-from argosy._faults.engine.account.harms import REQUESTS, Kind
+from argosy._faults.engine.account.harms import REQUESTS, SLACK_S, Kind
 from argosy._faults.engine.evidence import Evidence, Failure
 from argosy._faults.engine.judges.judgement import Judgement
 from argosy._faults.engine.judges.recovery import describe_recovery
@@ -44,10 +44,12 @@ def allow_workers_to_exit(evidence: Evidence) -> Iterator[Allowance]:
 
 
 def allow_all_to_exit(evidence: Evidence) -> Iterator[Allowance]:
-    """Let all affected pods exit, where their old connections never work again or they have just started."""
-    yield Allowance(
-        Rule.RECONNECTING, {Kind.EXIT}, evidence.fault_s, pods=scope.list_pods(evidence, list_affected(evidence))
-    )
+    """Let the affected servers exit too, if their old connections never work again or they have just started."""
+    own = evidence.dependency.workloads if evidence.dependency else ()
+    pods = scope.list_pods(evidence, list_affected(evidence) - {*own})
+    if evidence.outage.starts_pods and evidence.dependency:
+        pods &= {each.name for each in evidence.pods if (each.created_s or 0.0) >= evidence.fault_s - SLACK_S}
+    yield Allowance(Rule.RECONNECTING, {Kind.EXIT}, evidence.fault_s, pods=pods)
 
 
 def describe_restarts(evidence: Evidence) -> Judgement[Failure]:
@@ -60,6 +62,6 @@ def describe_restarts(evidence: Evidence) -> Judgement[Failure]:
 
 
 ALLOWERS: Final = (allow_errors_if_required, allow_unreadiness, allow_workers_to_exit)
-LENIENT_ALLOWERS: Final = (allow_errors, allow_unreadiness, allow_all_to_exit)
+LENIENT_ALLOWERS: Final = (allow_errors, allow_unreadiness, allow_workers_to_exit, allow_all_to_exit)
 """For the faults that take connections away without a word, which no client can notice at once."""
 JUDGES: Final = (describe_restarts, describe_recovery)

@@ -91,6 +91,23 @@ def test_errors_after_a_fault_are_excused_only_for_a_while_and_where_it_reached(
     assert assess_evidence(run.build()).outcome == outcome
 
 
+def test_a_job_that_had_failed_without_faults_counts_although_it_was_given_up_during_one() -> None:
+    run = prepare("without-faults", periods=PERIODS, failed_jobs=[FailedJob("job/migrate", 130.0, "")])
+    assert decide(run) == ["passed"]
+    (pod := run.add_pod("migrate", workload="job/migrate")).exits.append(Exit("main", 105.0, 1))
+    pod.pod["spec"]["restartPolicy"] = "Never"
+    assert decide(run) == ["job-fails job/migrate"]
+
+
+def test_only_a_new_server_may_exit_while_its_dependency_refuses_connections() -> None:
+    run = prepare("start-without-dependency")
+    run.use_db()
+    run.add_pod("new", created_s=101.0, ready_s=135.0).exits.append(Exit("main", 105.0, 1))
+    assert decide(run) == ["passed"]
+    run.old[0].exits.append(Exit("main", 105.0, 1))
+    assert decide(run) == [f"crashes-without-dependency {API} with db"]
+
+
 def test_the_periods_leave_out_scenarios_and_trials() -> None:
     calm = Calm()
     calm.add_installation(0, 10)
