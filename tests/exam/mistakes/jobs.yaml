@@ -89,7 +89,7 @@ every-job-runs-twice:
   apps: {ruby: {}}
 pending-looks-done:
   about: The worker never ships anything, and the status page returns 202 for an order that is pending.
-  finds: [consumer-stopped deployment/worker]
+  finds: [no-verdict]
   options: [--recovery-timeout=12s]
   apps:
     ruby:

@@ -61,7 +61,9 @@ def _describe_new_pod(scene: Scene, evidence: Evidence, pod: PodTimeline, at_s: 
     is_job = spec.get("restartPolicy", "Always") != "Always"
     if ended := [each for each in exits.list_own_exits(scene, pod) if each.code or not is_job]:
         return exits.describe_exit(scene, pod, ended[-1])
-    if at_s - (pod.created_s or 0.0) < PATIENCE_S or (is_job and pod.exits):
+    # A short --recovery-timeout may have ended the change sooner.
+    patience_s = min(PATIENCE_S, (at_s - evidence.fault_s) / 2)
+    if at_s - (pod.created_s or 0.0) < patience_s or (is_job and pod.exits):
         return None
     refusals = [each.message for each in pod.events if each.reason == "FailedScheduling" and each.at_s <= at_s]
     if not pod.node or (refusals and not any(started_s <= at_s for started_s, _ in pod.starts)):
