@@ -34,7 +34,10 @@ NO_VERDICT = "no-verdict"
 def list_findings(case: Case, result: Result) -> set[Finding]:
     """Return the causes of a result's failed scenarios, and its risks except for those that every case has."""
     failed = (each for each in result["scenarios"] if each["outcome"] == "failed")
-    failures = {Finding(each["rule"], each["workload"]) for scenario in failed for each in scenario["findings"]}
+    findings = [each for scenario in failed for each in scenario["findings"] if not each.get("is_accepted")]
+    failures = {Finding(each["rule"], each["workload"]) for each in findings}
+    # A finding has a name for each of its causes, which begins with the rule and the workload.
+    failures |= {Finding(*name.split()[:2]) for each in findings if each["rule"] for name in each.get("names", ())}
     risks = {Finding(each["rule"], each["workload"], is_risk=True) for each in result["risks"]}
     return failures | {each for each in risks - case.known_risks if each.rule not in OF_CHANCE}
 
