@@ -23,6 +23,7 @@ MAX_REQUESTS: Final = 20
 MAX_JOBS: Final = 16
 _request: Final = partial(option, heading="Request")
 _cluster: Final = partial(option, heading="Temporary cluster")
+_chart: Final = partial(_cluster, heading="Chart")
 _scenario: Final = partial(option, heading="Scenario")
 _output: Final = partial(option, is_replayed=False)
 _EVENTUALLY: Final = Option(
@@ -53,16 +54,16 @@ class Source:
 
     location: str
     """A path, or a chart in a repository or a registry."""
-    values: Sequence[str] = _cluster(
+    values: Sequence[str] = _chart(
         "--values", (), "A file with values for the chart before it.", Kind.INPUT, "FILE",
         description="Files with values for this chart.")
-    settings: Sequence[str] = _cluster(
+    settings: Sequence[str] = _chart(
         "--set", (), "A value for the chart before it.", Kind.SETTING, "KEY=VALUE",
         description="Values for this chart, by their paths.")
-    release: str = _cluster(
+    release: str = _chart(
         "--release", "", "The release of the chart before it. The default is the chart's name.", metavar="NAME",
         description="The release of this chart. The default is the chart's name.")
-    version: str = _cluster(
+    version: str = _chart(
         "--chart-version", "", "The version to fetch of the chart before it. The default is the latest.",
         metavar="VERSION", description="The version to fetch of this chart. The default is the latest.")
 

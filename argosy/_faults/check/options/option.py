@@ -4,9 +4,10 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields, replace
 from enum import Enum, auto
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from argosy._faults.check.judging.acceptance import Acceptance
+if TYPE_CHECKING:  # The command line's help needs this module, and must not wait for the engine.
+    from argosy._faults.check.judging.acceptance import Acceptance
 
 FILE_NAME: Final = "argosy-check.yaml"
 

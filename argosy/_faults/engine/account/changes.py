@@ -101,7 +101,9 @@ def allow_replaced_dependencies(evidence: Evidence) -> Iterator[Allowance]:
     # The members of a database depend on each other.
     members = scope.list_pods(evidence, {each for each in replaced if not each.startswith("deployment/")})
     yield Allowance(Rule.DEPENDENCY_AWAY, {Kind.UNREADY}, evidence.fault_s, pods=members)
-    for each in evidence.dependencies if evidence.category is Category.STEP else ():
+    if evidence.category is not Category.STEP:
+        return
+    for each in evidence.dependencies:
         if each.workload in replaced and evidence.is_lone_backend(each.workload):
             pods = [one for one in evidence.pods if one.workload == each.workload]
             since_s = min(one.deleted_s for one in pods if one.deleted_s)

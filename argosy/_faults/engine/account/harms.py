@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
+from argosy._diagnosis.pod_facts import PodFacts
 from argosy._faults.engine.evidence import Category, Evidence, Exchange, Exit, FailedJob, PodTimeline, Request, Write
 from argosy._faults.engine.judges.durability import list_lost
 from argosy._faults.engine.judges.recovery import find_lost_data
@@ -147,9 +148,11 @@ def _list_killed_children(evidence: Evidence, pod: PodTimeline) -> Iterator[Harm
     is_new = (pod.created_s or 0.0) >= evidence.fault_s or (
         evidence.category is Category.CALM and evidence.is_temporary
     )
-    for before, after in itertools.pairwise([None, *seen] if is_new else seen):
-        for name, facts in after.containers.items() if after else ():
-            count = facts.oom_kills - (before.of_container(name).oom_kills if before else 0)
+    if is_new:
+        seen.insert(0, PodFacts())
+    for before, after in itertools.pairwise(seen):
+        for name, facts in after.containers.items():
+            count = facts.oom_kills - before.of_container(name).oom_kills
             end = Exit(name, evidence.ended_s, KILLED, "OOMKilled")
             yield from itertools.repeat(
                 Harm(Kind.OOM_KILL, end.at_s, end.at_s, pod.name, pod.workload, detail=end), count
@@ -180,5 +183,6 @@ def _list_results(evidence: Evidence) -> Iterator[Harm]:
         yield Harm(Kind.LOST_DATA, evidence.fault_s, at_s, workload=lost.workload, text=lost.name)
     if evidence.trouble or not evidence.has_recovered:
         yield Harm(Kind.NOT_RECOVERED, at_s, at_s, text=evidence.trouble or "requests kept failing")
-    for each in list_silent(evidence, evidence.resumed) if evidence.resumed is not None else ():
-        yield Harm(Kind.SILENT, evidence.fault_s, at_s, workload=each.workload, detail=each)
+    if evidence.resumed is not None:
+        for each in list_silent(evidence, evidence.resumed):
+            yield Harm(Kind.SILENT, evidence.fault_s, at_s, workload=each.workload, detail=each)
