@@ -30,8 +30,16 @@ def write(server, key, value): stored.setdefault(key, []).append(value)
 def read(server, key): return list(stored.get(key, ()))
 """
 STEP = "--step=kubectl delete pod -l app=api"
-LEAVING_NOTHING = ("burst", "idle-connections", "restart-all", "upgrade", "certificate-renewal", "cron-job-hangs")
-"""The first two end with their process, and the others run only on the temporary cluster."""
+LEAVING_NOTHING = (
+    "burst",
+    "without-faults",
+    "idle-connections",
+    "restart-all",
+    "upgrade",
+    "certificate-renewal",
+    "cron-job-hangs",
+)
+"""The first three end with their process, and the others run only on the temporary cluster."""
 KINDS = (
     "partition",
     "split",
