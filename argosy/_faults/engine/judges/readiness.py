@@ -16,10 +16,8 @@ def judge_readiness_under_load(evidence: Evidence) -> Judgement[Failure]:
 
 
 def judge_readiness_at_start(evidence: Evidence) -> Judgement[Failure]:
-    """Find the new pods that needed an optional dependency to become ready, unless this machine was busy."""
-    return Judgement(
-        risks=[] if evidence.is_overloaded or not evidence.has_recovered else list(_explain_start(evidence))
-    )
+    """Find the new pods that needed an optional dependency to become ready."""
+    return Judgement(risks=[] if not evidence.has_recovered else list(_explain_start(evidence)))
 
 
 def _explain_burst(evidence: Evidence) -> Iterator[Cause]:
@@ -38,12 +36,16 @@ def _explain_burst(evidence: Evidence) -> Iterator[Cause]:
 
 def _explain_start(evidence: Evidence) -> Iterator[Cause]:
     def was_kept_down(pod: PodTimeline) -> bool:
-        has_crashed = any(each.code and each.at_s < evidence.healed_s for each in pod.exits)
+        ends = [each for each in pod.exits if each.code and each.at_s < evidence.healed_s]
         # A pod that is merely slow may not be ready after a shortened outage either.
         has_had_time = not evidence.usual_length_s and evidence.healed_s - evidence.fault_s > measure_start_s(
             [pod.pod]
         )
-        return not pod.was_ready(evidence.healed_s) and (has_crashed or has_had_time)
+        # A busy machine makes a pod slow and fails its probes, but does not make it exit.
+        is_shown = (
+            any(not each.failed_probe for each in ends) if evidence.is_overloaded else bool(ends) or has_had_time
+        )
+        return not pod.was_ready(evidence.healed_s) and is_shown
 
     if evidence.dependency and evidence.dependency.is_optional:
         new = (each for each in evidence.pods if each.name in evidence.hit and each.workload not in evidence.workers)

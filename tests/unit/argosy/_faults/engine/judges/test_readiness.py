@@ -41,3 +41,4 @@ def test_a_pod_that_crashes_without_an_optional_dependency_is_a_risk_and_a_slow_
     crash = Exit("api", 103.0, 1)
     assert rules(start(crash), usual_length_s=60.0) == rules(start()) == ["needs-optional-to-start"]
     assert rules(start(), usual_length_s=60.0) == rules(start(crash, is_optional=False)) == []
+    assert rules(start(crash), is_overloaded=True) and not rules(start(), is_overloaded=True)
