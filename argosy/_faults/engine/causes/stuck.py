@@ -19,7 +19,7 @@ _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 def explain_stuck_change(scene: Scene, evidence: Evidence) -> Iterator[Cause]:
     """Yield a cause for each pod that held up a change."""
     # The check undoes a stuck change before the scenario ends, so the pods are examined just before that.
-    at_s = evidence.healed_s - 0.1
+    at_s = evidence.healed_s - 1.0
     for pod in scene.pods:
         cause = None
         if pod.existed(at_s) and evidence.fault_s <= (pod.created_s or 0.0) and not pod.was_ready(at_s):
@@ -75,6 +75,9 @@ def _describe_new_pod(scene: Scene, evidence: Evidence, pod: PodTimeline, at_s: 
             text = f"a new pod of {name} could not start ({waiting.get('reason')}): {waiting['message']}"
             return Cause("new-pod-cannot-start", pod.workload, text, evidence.diagnosis)
     for event in reversed(pod.events):
+        if event.reason == "Failed" and not pod.starts:  # Undoing the change may have replaced the pod's status.
+            text = f"a new pod of {name} could not start: {event.message}"
+            return Cause("new-pod-cannot-start", pod.workload, text, evidence.diagnosis)
         if event.reason in ("FailedAttachVolume", "FailedMount") and not pod.starts:
             text = f"a new pod of {name} could not get its volume: {event.message}"
             return Cause("new-pod-lacks-volume", pod.workload, text, evidence.diagnosis)

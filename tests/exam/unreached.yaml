@@ -1,0 +1,27 @@
+# The rules that no saved run reaches, under the reason. Unit tests with built evidence cover most of them.
+They take a rare event or a fault of the cluster, which no case can bring about:
+  - allowance aftermath
+  - allowance no-room
+  - allowance no-way-in
+  - cause rare-lost-request
+  - cause rare-unreadiness
+  - judge bursts.judge_strength
+  - judge changes.judge_reach
+The mistake that aims at it is missed, inconclusive, or given another cause:
+  - cause circular-wait
+  - cause no-node-for-pod
+  - cause no-room-to-surge
+  - cause upgrade-changes-secret
+No mistake aims at it yet, or its mistake is explained by a more exact rule:
+  - allowance readiness-path
+  - cause all-pods-deleted
+  - cause all-pods-unready
+  - cause downtime-too-long
+  - cause fails-readiness-probe
+  - cause job-lost-on-dead-connection
+  - cause probe-restarts-container
+  - cause sent-to-lost-pods
+  - cause slow-pre-stop
+  - judge without_faults.judge_start
+  - symptom stall
+  - symptom unready
