@@ -1,6 +1,5 @@
 # The rules that no saved run reaches, under the reason. Unit tests with built evidence cover most of them.
 They take a rare event or a fault of the cluster, which no case can bring about:
-  - allowance aftermath
   - allowance no-room
   - allowance no-way-in
   - cause rare-lost-request
@@ -9,9 +8,12 @@ They take a rare event or a fault of the cluster, which no case can bring about:
   - judge changes.judge_reach
 The mistake that aims at it is missed, inconclusive, or given another cause:
   - cause circular-wait
+  - cause liveness-fails-under-load
   - cause no-node-for-pod
   - cause no-room-to-surge
+  - cause unready-under-load
   - cause upgrade-changes-secret
+  - judge readiness.judge_readiness_under_load
 No mistake aims at it yet, or its mistake is explained by a more exact rule:
   - allowance readiness-path
   - cause all-pods-deleted

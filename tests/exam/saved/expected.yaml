@@ -90,6 +90,24 @@ chat:
   - "burst: not covered"
   risks:
   - risk one-replica statefulset/redis
+child-out-of-memory-in-burst.django:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "burst: inconclusive"
+  - "without-faults: failed"
+  findings:
+  - out-of-memory deployment/web
+  risks:
+  - risk one-replica statefulset/postgres
+child-out-of-memory-in-burst.php:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "burst: inconclusive"
+  - "without-faults: failed"
+  findings:
+  - out-of-memory deployment/web
 connection-closes-at-once.chat:
   grade: rightly refused
   verdict: inconclusive
@@ -246,7 +264,6 @@ invalid-setting.go:
   - "rollout: failed"
   findings:
   - crashes deployment/front
-  - stuck in rollout deployment/front
 job-has-failed.go:
   grade: right cause
   verdict: failed
@@ -593,6 +610,16 @@ prestop-fails.go:
   - "scale-down: failed"
   findings:
   - pre-stop-fails deployment/front
+probes-queue-behind-requests.django:
+  grade: inconclusive
+  verdict: inconclusive
+  not passed:
+  - "burst: inconclusive"
+  risks:
+  - risk one-replica statefulset/postgres
+probes-queue-behind-requests.php:
+  grade: missed
+  verdict: passed
 producer-drops-errors.celery:
   grade: right cause
   verdict: failed
@@ -769,26 +796,26 @@ ruby:
   risks:
   - risk one-replica statefulset/postgres
 secret-is-gone+accepted.go:
-  grade: caught otherwise
+  grade: right cause
   verdict: failed
   not passed:
   - "rollout: failed"
   findings:
-  - stuck in rollout deployment/front
+  - new-pod-cannot-start deployment/front
 secret-is-gone+singleton.go:
-  grade: caught otherwise
+  grade: right cause
   verdict: failed
   not passed:
   - "rollout: failed"
   findings:
-  - stuck in rollout deployment/front
+  - new-pod-cannot-start deployment/front
 secret-is-gone.go:
-  grade: caught otherwise
+  grade: right cause
   verdict: failed
   not passed:
   - "rollout: failed"
   findings:
-  - stuck in rollout deployment/front
+  - new-pod-cannot-start deployment/front
 selector-has-version.go:
   grade: right cause
   verdict: failed
@@ -850,7 +877,6 @@ starts-too-slowly+accepted.go:
   - "rollout: failed"
   findings:
   - killed-while-starting deployment/front
-  - stuck in rollout deployment/front
 starts-too-slowly+singleton.go:
   grade: right cause
   verdict: failed
@@ -865,7 +891,6 @@ starts-too-slowly.go:
   - "rollout: failed"
   findings:
   - killed-while-starting deployment/front
-  - stuck in rollout deployment/front
 store-does-not-persist.celery:
   grade: right cause
   verdict: failed
@@ -946,12 +971,12 @@ volume-is-gone+singleton.go:
   findings:
   - new-pod-lacks-volume deployment/front
 volume-is-gone.go:
-  grade: caught otherwise
+  grade: right cause
   verdict: failed
   not passed:
   - "rollout: failed"
   findings:
-  - stuck in rollout deployment/front
+  - new-pod-lacks-volume deployment/front
 waits-for-cache-at-start.express:
   grade: right cause
   verdict: passed

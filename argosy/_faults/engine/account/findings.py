@@ -81,11 +81,13 @@ def _describe_ends(evidence: Evidence, harms: Sequence[Harm]) -> Failure:
     total = len({each.name for each in evidence.pods if each.workload == workload and each.existed(harms[0].begun_s)})
     where = f"{len(first)} of {pluralize(max(total, len(first)), 'pod')} of {workload}"
     text = f"containers were restarted in {where}"
-    if all(each.kind is Kind.OOM_KILL for each in harms):
+    if is_memory := all(each.kind is Kind.OOM_KILL for each in harms):
         text = f"the kernel killed {len(harms)} process{'es' * (len(harms) > 1)} for lack of memory in {where}"
-    # Neither chance nor load makes a program crash, or exceed its limit.
+    # Chance does not make a program crash or exceed its limit.
     has_crashed = any(each.code and not each.failed_probe for each in first.values())
-    is_certain = has_crashed and not evidence.is_overloaded and evidence.category is not Category.OUTAGE
+    is_certain = is_memory or (
+        has_crashed and not evidence.is_overloaded and evidence.category is not Category.OUTAGE
+    )
     return Failure(Symptom.RESTARTS, text, pods=sorted(first), is_certain=is_certain, exits=first, workload=workload)
 
 
