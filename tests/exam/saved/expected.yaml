@@ -94,8 +94,7 @@ child-out-of-memory-in-burst.django:
   grade: right cause
   verdict: failed
   not passed:
-  - "burst: inconclusive"
-  - "without-faults: failed"
+  - "burst: failed"
   findings:
   - out-of-memory deployment/web
   risks:
@@ -104,8 +103,7 @@ child-out-of-memory-in-burst.php:
   grade: right cause
   verdict: failed
   not passed:
-  - "burst: inconclusive"
-  - "without-faults: failed"
+  - "burst: failed"
   findings:
   - out-of-memory deployment/web
 connection-closes-at-once.chat:

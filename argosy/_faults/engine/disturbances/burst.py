@@ -43,12 +43,13 @@ async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
 
 
 def _allow(evidence: Evidence) -> Iterator[Allowance]:
-    """Let requests fail, but no container end. If this machine was the limit, doubt all but lost keys."""
+    """Let requests fail, but no container end. If this machine was the limit, doubt all but lost keys and memory."""
     yield from outages.allow_errors(evidence, Rule.BURST)
     yield from outages.allow_unreadiness(evidence, Rule.BURST)
     if is_busy(evidence):
         circumstance = f"while {evidence.read_own(BurstFacts).cpu_use:.0%} of its CPU time was in use"
-        yield Allowance(Rule.BUSY_MACHINE, set(Kind) - {Kind.LOST_KEY, Kind.GRACE_KILL}, circumstance=circumstance)
+        kinds = set(Kind) - {Kind.LOST_KEY, Kind.GRACE_KILL, Kind.OOM_KILL}
+        yield Allowance(Rule.BUSY_MACHINE, kinds, circumstance=circumstance)
 
 
 def _explain(evidence: Evidence, failure: Failure, usual: list[Cause]) -> list[Cause]:
