@@ -37,7 +37,7 @@ def explain(run: Evidence) -> tuple[str, list[str]]:
         ([Exit("api", 105.0, 137, "OOMKilled")], {}, ("failed", ["out-of-memory"])),
         ([Exit("api", 105.0, 137, failed_probe="liveness")], {}, ("failed", ["liveness-fails-under-load"])),
         ([Exit("api", 105.0, 137, failed_probe="liveness")], {"own": BurstFacts(0.97, False)}, ("inconclusive", [])),
-        ([Exit("api", 105.0, 137, "OOMKilled")], {"is_overloaded": True}, ("inconclusive", [])),
+        ([Exit("api", 105.0, 137, "OOMKilled")], {"is_overloaded": True}, ("failed", ["out-of-memory"])),
         (
             [],
             {"own": BurstFacts(0.97, False), "trouble": "api-0 is not ready", "has_recovered": False},
