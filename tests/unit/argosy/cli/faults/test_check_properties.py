@@ -96,7 +96,7 @@ def run_in_shell(line: str) -> list[str]:
 def draw_flags(rng: random.Random) -> list[str]:
     words, has_sources = [], rng.random() < 0.7
     for flag, option in BY_FLAG.items():
-        is_for_sources = option.heading == "Temporary cluster"
+        is_for_sources = option.heading in ("Temporary cluster", "Chart")
         is_needed = flag == ("--filename" if has_sources else "targets")
         is_contradiction = flag == "--allow-host" and "--no-uplink" in words
         is_alone = flag == "--eventually" and not (words and "{key}" in words[-1])
