@@ -148,6 +148,15 @@ class Dependency:
         return (self.workload, *self.peers) if self.workload else ()
 
 
+def trace_users(dependencies: Sequence[Dependency], workloads: Collection[str]) -> set[str]:
+    """Return the workloads that use some of these, directly or through others."""
+    found: set[str] = set()
+    for _ in dependencies:
+        used = (each for each in dependencies if not {*workloads, *found}.isdisjoint(each.workloads))
+        found |= {user for each in used for user in each.users}
+    return found
+
+
 @dataclass(frozen=True)
 class Exchange:
     """The pods of one workload that kept exchanging data with one dependency."""

@@ -15,6 +15,7 @@ from argosy._base.tasks import background
 from argosy._diagnosis.traffic.timelines import name_workload
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.bench import Bench
+from argosy._faults.engine.evidence import trace_users
 from argosy._kube.objects import meta
 
 TICK_S: Final = 0.1
@@ -37,7 +38,7 @@ def plan_extras(topology: Topology, reads: Collection[str], stopping: Mapping[st
     extras: dict[str, Extra] = {}
     for workload, endpoints in stopping.items():
         direct = [name for name in reads if workload in topology.serving.get(name, ())]
-        callers = _list_callers(topology, workload)
+        callers = {workload, *trace_users(topology.dependencies, [workload])}
         names = direct or [name for name in reads if callers.intersection(topology.serving.get(name, ()))]
         for name in names:
             # It is not known which of its callers' requests reach a workload, so each must be enough by itself.
@@ -46,14 +47,6 @@ def plan_extras(topology: Topology, reads: Collection[str], stopping: Mapping[st
             extra = Extra(rate, math.ceil(IN_FLIGHT_PER_POD * endpoints / sharing))
             extras[name] = max(extra, extras.get(name, extra))
     return extras
-
-
-def _list_callers(topology: Topology, workload: str) -> set[str]:
-    """Return a workload and those that call it, directly or through others."""
-    found = {workload}
-    for _ in topology.dependencies:
-        found |= {user for each in topology.dependencies if found.intersection(each.workloads) for user in each.users}
-    return found
 
 
 @contextlib.asynccontextmanager

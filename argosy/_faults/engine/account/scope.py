@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator
 
 from argosy._faults.engine.account.allowances import Allowance, Rule
 from argosy._faults.engine.account.harms import Kind
-from argosy._faults.engine.evidence import Evidence
+from argosy._faults.engine.evidence import Evidence, trace_users
 from argosy._faults.engine.judges.requests import MAX_QUIET_S
 
 
@@ -14,11 +14,8 @@ def list_users(evidence: Evidence, workloads: Collection[str]) -> set[str]:
 
     Nothing is known about what a workload outside the target uses, so all of those count.
     """
-    found = list_strangers(evidence) - set(workloads) if workloads else set()
-    for _ in evidence.dependencies:
-        used = (each for each in evidence.dependencies if not {*workloads, *found}.isdisjoint(each.workloads))
-        found |= {user for each in used for user in each.users}
-    return found
+    strangers = list_strangers(evidence) - set(workloads) if workloads else set()
+    return strangers | trace_users(evidence.dependencies, {*workloads, *strangers})
 
 
 def list_strangers(evidence: Evidence) -> set[str]:

@@ -11,7 +11,7 @@ from typing import Final
 
 from argosy._diagnosis.pod_facts import PodFacts
 from argosy._faults.engine.application.groups import Group, addresses_of, list_behind
-from argosy._faults.engine.evidence import Dependency
+from argosy._faults.engine.evidence import Dependency, trace_users
 from argosy._kube.objects import meta
 from argosy._kube.objects.times import parse_rfc3339
 from argosy._kube.objects.types import JsonObject
@@ -95,9 +95,7 @@ class Topology:
 
     def list_affected(self, dependency: Dependency) -> set[str]:
         """Return the target's workloads that use a dependency, directly or through others."""
-        found = set(dependency.users)
-        for _ in self.dependencies:
-            found |= {user for each in self.dependencies if found & {*each.workloads} for user in each.users}
+        found = {*dependency.users, *trace_users(self.dependencies, dependency.users)}
         return found - {*dependency.workloads}
 
     @property
