@@ -95,6 +95,12 @@ spec:
     - *install
     - *mount
     - |
+      # `from: pull-request` reads the merge request's base with git.
+      if grep -q '^from:' "$ARGOSY_CHECK_FILE" 2>/dev/null && ! command -v git >/dev/null; then
+        apt-get update -qq || true
+        apt-get -o DPkg::Lock::Timeout=600 install -qq --yes --no-install-recommends ca-certificates git
+      fi
+    - |
       if [ -n "$ARGOSY_HELM_URL" ] && ! command -v helm >/dev/null; then
         helm_dir=$(mktemp -d) helm_arch=$(dpkg --print-architecture)
         helm_url=$(printf %s "$ARGOSY_HELM_URL" | sed "s/-ARCH\./-$helm_arch./")

@@ -25,6 +25,10 @@ class Sort(StrEnum):
     CORRECT = "correct"
     MANIFEST = "manifest"
     PROGRAM = "program"
+    CHANGE = "change"
+    """A mistake that a new version brings, which `--from` tests."""
+    CORRECTED = "corrected"
+    """The same change without its mistake."""
     TOLERATED = "tolerated"
     """A mistake of a rollout, beside an accepted other finding or in a singleton."""
 
@@ -65,6 +69,10 @@ class Variant(Change, kw_only=True):
     requests: list[str] | None = None
     dependencies: list[str] | None = None
     step: Change | None = None
+    change: Change | None = None
+    """What makes the new version, if the rest is the released one."""
+    corrected: Change | None = None
+    """What makes a new version without the mistake."""
 
 
 class Mistake(Variant, kw_only=True):
@@ -97,6 +105,8 @@ class Case:
     step: Sequence[Change] = ()
     """What makes the next version. It is empty if the check has no step."""
     expected: Sequence[Finding] = ()
+    change: Change | None = None
+    """What makes the new version of a check with `--from`."""
 
     @property
     def name(self) -> str:
@@ -111,6 +121,8 @@ class Case:
     def sort(self) -> Sort:
         if not self.mistake:
             return Sort.CORRECT
+        if self.change:
+            return Sort.CHANGE if self.expected else Sort.CORRECTED
         if "+" in self.mistake:
             return Sort.TOLERATED
         changes = (*self.changes, *self.step)
@@ -174,13 +186,14 @@ def _combine(name: str, mistake: Mistake, app: str, variant: Variant) -> Case:
         changes=[mistake, variant],
         step=[each.step for each in (mistake, variant) if each.step],
         expected=[_parse_finding(each, application) for each in variant.finds or mistake.finds],
+        change=variant.change or mistake.change,
     )
 
 
 def _add_tolerances(case: Case) -> Iterator[Case]:
     """Yield a mistake that fails a rollout beside an accepted other one, and in a singleton. Neither may hide it."""
     rule, workload, is_risk = case.expected[0]
-    if is_risk or not any(each.startswith("--only=rollout") for each in case.flags):
+    if is_risk or case.change or not any(each.startswith("--only=rollout") for each in case.flags):
         return
 
     def vary(name: str, flag: str, change: Values) -> Case:
@@ -209,6 +222,8 @@ def _list_cases() -> Iterator[Case]:
         for name, mistake in msgspec.convert(_read(path), dict[str, Mistake]).items():
             for case in (_combine(name, mistake, app, variant) for app, variant in mistake.apps.items()):
                 yield from (case, *_add_tolerances(case))
+                if corrected := mistake.corrected:
+                    yield replace(case, mistake=f"{name}+corrected", expected=(), change=corrected)
 
 
 @functools.cache

@@ -45,7 +45,7 @@ def list_findings(case: Case, result: Result) -> set[Finding]:
 def grade(case: Case, result: Result) -> Grade:
     """Return the grade of one result."""
     found, verdict = list_findings(case, result), result["verdict"]
-    if not case.mistake:
+    if not case.expected:
         # A risk that is not true is a false alarm too, and fails a strict check.
         if found or verdict == "failed":
             return Grade.FAILED
@@ -79,8 +79,10 @@ def format_table(results: Iterable[tuple[Case, Result]]) -> str:
     table, names = [f"| {'Cases':<20} | {'Result':<16} | Count |", f"|{'-' * 22}|{'-' * 18}|------:|"], []
     for title, sorts, grades in (
         ("Mistakes", (Sort.MANIFEST, Sort.PROGRAM), OF_MISTAKES),
+        ("Changes", (Sort.CHANGE,), OF_MISTAKES),
         ("Beside a tolerance", (Sort.TOLERATED,), OF_MISTAKES),
         ("Correct applications", (Sort.CORRECT,), OF_APPLICATIONS),
+        ("Corrected changes", (Sort.CORRECTED,), OF_APPLICATIONS),
     ):
         for wanted in grades:
             own = [each for each in results if each[0].sort in sorts and grade(*each) is wanted]

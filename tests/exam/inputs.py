@@ -38,6 +38,15 @@ def build_files(case: Case) -> dict[str, str]:
         files["next.json"] = json.dumps(_apply(case, [*case.changes, *case.step])[0], indent=1)
     for path in sorted(each for each in (HERE / "chart").rglob("*") if each.is_file()):
         files[str(path.relative_to(HERE))] = path.read_text(encoding="utf-8")
+    if case.change:
+        # The values of `--values` would go to both versions, so each chart has its own.
+        files |= {
+            f"released/{name.removeprefix('chart/')}": text
+            for name, text in files.items()
+            if name.startswith("chart/")
+        }
+        files["released/values.yaml"], files["values.json"] = files["values.json"], "{}"
+        files["chart/values.yaml"] = json.dumps(_apply(case, [*case.changes, case.change])[0], indent=1)
     return files
 
 
@@ -53,6 +62,8 @@ def build_flags(case: Case) -> list[str]:
     flags += ["--filename=./chart", "--values=values.json", *case.flags]
     if case.step:
         flags.append(f"--step={STEP}")
+    if case.change:
+        flags.append("--from-chart=./released")
     if case.mistake:
         flags += ["--jobs=1", "--no-fixes"]
     return flags

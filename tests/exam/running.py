@@ -1,6 +1,7 @@
 """Runs the real `argosy check` for a case, and keeps its result so that an interrupted exam can be resumed."""
 
 import hashlib
+import lzma
 import os
 import shlex
 import shutil
@@ -43,7 +44,8 @@ class Runs:
         self._flags = flags
 
     def _build_flags(self, case: Case) -> list[str]:
-        images = (f"--image={self._archives[each]}" for each in inputs.list_images(case))
+        flags = ("--image", "--from-image") if case.change else ("--image",)
+        images = (f"{flag}={self._archives[each]}" for each in inputs.list_images(case) for flag in flags)
         return [*images, *inputs.build_flags(case), *self._flags]
 
     def _digest(self, case: Case) -> str:
@@ -87,7 +89,14 @@ class Runs:
         # With further flags, the run is not the case's own.
         if result.get("saved") and not self._flags:
             SAVED.mkdir(exist_ok=True)
-            shutil.copyfile(directory / result["saved"], SAVED / f"{case.name}{SUFFIX}")
+            self._keep(directory / result["saved"], SAVED / f"{case.name}{SUFFIX}")
         record = Record(digest, round(wall_s, 1), result)
         (directory / "record.json").write_bytes(msgspec.json.format(msgspec.json.encode(record)))
         return record
+
+    def _keep(self, saved: Path, copy: Path) -> None:
+        """Copy a saved run. Its replay commands must not name this machine's directory of images."""
+        data = lzma.decompress(saved.read_bytes())
+        for each in self._archives.values():
+            data = data.replace(bytes(each.parent), b"images")
+        copy.write_bytes(lzma.compress(data))

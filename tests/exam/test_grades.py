@@ -51,8 +51,8 @@ def test_grade(case: str, outcome: str, causes: Pairs, risks: Pairs, expected: G
 def test_the_table_counts_all_cases_and_names_those_that_went_wrong() -> None:
     cases, passed = load_cases(), build_result("passed")
     lines = format_table((cases[each], passed) for each in ("django", "php", "no-prestop.django")).splitlines()
-    assert [int(each.split("|")[3]) for each in lines[2:15]] == [0, 0, 0, 0, 1, *[0] * 5, 2, 0, 0]
-    assert lines[15:] == [
+    assert [int(each.split("|")[3]) for each in lines[2:23]] == [0, 0, 0, 0, 1, *[0] * 10, 2, *[0] * 5]
+    assert lines[23:] == [
         "",
         "Mistakes, missed:",
         "  no-prestop.django: expected exits-while-endpoint deployment/web; found nothing",

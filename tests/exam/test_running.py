@@ -1,6 +1,7 @@
 """Test what the exam keeps of a run. A small program stands in for the check, which needs a cluster."""
 
 import json
+import lzma
 import sys
 from collections import defaultdict
 from dataclasses import replace
@@ -13,11 +14,11 @@ from tests.exam.__main__ import main
 from tests.exam.cases import Change, load_cases
 
 CASE = load_cases()["no-prestop.django"]
-ARCHIVES = defaultdict(lambda: Path("image.tar"))
+ARCHIVES = defaultdict(lambda: Path("/built/image.tar"))
 
 
 def fake_check(monkeypatch: pytest.MonkeyPatch, directory: Path, output: str) -> None:
-    program = f"open('own.run', 'w').write('evidence'); print({output!r})"
+    program = f"import lzma; open('own.run', 'wb').write(lzma.compress(b'evidence in /built')); print({output!r})"
     monkeypatch.setattr(running, "ARGOSY", (sys.executable, "-c", program))
     monkeypatch.setattr(running, "SAVED", directory / "saved")
 
@@ -28,7 +29,7 @@ def test_a_result_is_kept_until_its_case_changes(monkeypatch: pytest.MonkeyPatch
     assert runs.read(CASE) is None
     record = runs.run(CASE)
     assert running.Runs(tmp_path, ARCHIVES).read(CASE) == record
-    assert (tmp_path / "saved/no-prestop.django.run.xz").read_text() == "evidence"
+    assert lzma.decompress((tmp_path / "saved/no-prestop.django.run.xz").read_bytes()) == b"evidence in images"
     assert runs.read(replace(CASE, changes=[Change(workload={"pdb": None})])) is None
     assert running.Runs(tmp_path, ARCHIVES, ["--strict"]).read(CASE) is None
 

@@ -6,13 +6,15 @@ This is the last place that sees all options. Each part gets only the values tha
 import asyncio
 import contextlib
 import functools
+import os
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from dataclasses import dataclass, replace
 
 from argosy._base.tasks import background
 from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.learning.baseline import Unhealthy, Wishes, run_baseline
 from argosy._faults.check.logbook import Logbook
-from argosy._faults.check.options import CheckOptions, build_replay_command
+from argosy._faults.check.options import CheckOptions, Installation, build_replay_command
 from argosy._faults.check.options.handed_over import fill_requests, validate_setup
 from argosy._faults.check.planning import list_applicable, plan_stages
 from argosy._faults.check.running.attempts import Attempts, Shared
@@ -28,7 +30,7 @@ from argosy._faults.check.temporary.installation import (
     explain_error,
     install_on_temporary_cluster,
 )
-from argosy._faults.engine.bench import Settings
+from argosy._faults.engine.bench import Bench, Settings
 from argosy._faults.engine.changes.commands import parse_steps
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.interrupt import POLL_S, Interrupt, Interrupted
@@ -36,6 +38,10 @@ from argosy._faults.engine.learnt import Learnt
 from argosy._faults.engine.user_code import DaemonExecutor
 from argosy._faults.report.progress import Progress
 from argosy.deploy.faults.fault import FaultError
+
+
+class Ended(Exception):
+    """The check cannot go on, and the logbook's doubts say why."""
 
 
 @dataclass(frozen=True)
@@ -47,31 +53,58 @@ class Course:
     shared: Shared
     stop: Interrupt
     progress: Progress
+    typed: CheckOptions
+    """The options as the user gave them, for replay commands. `options` may have copies and another version."""
 
-    async def run(self) -> None:
-        """Run the check. Raises UserError, ValueError or OSError if it cannot start."""
-        logbook, options = self.shared.logbook, self.options
+    async def run(self, conduct: Callable[[Course], Awaitable[None]]) -> None:
+        """Run the check as `conduct` says. Raises UserError, ValueError or OSError if it cannot start."""
+        options = self.options
         asyncio.get_running_loop().set_default_executor(DaemonExecutor())
         async with contextlib.AsyncExitStack() as stack:
             acknowledging = background.spawn(self._acknowledge_interruption(), "Ctrl-C")
             stack.push_async_callback(background.cancel_and_wait, acknowledging)
-            installed, free_bytes = None, read_free_bytes()
+            validate_setup(options)
+            # Each scenario has undone its own changes, and what else ends a check is among the doubts.
+            with contextlib.suppress(Interrupted, NoPods, Ended):
+                await conduct(self)
+
+    async def check(self, skipped: Collection[str] = ()) -> None:
+        """Run the scenarios on the application, but for those with these names."""
+        free_bytes = read_free_bytes()
+        async with self.prepare(self.shared.logbook) as (first, installed):
+            await self._run_scenarios(first, installed, free_bytes, skipped)
+
+    @contextlib.asynccontextmanager
+    async def prepare(
+        self, logbook: Logbook, successor: Installation | None = None
+    ) -> AsyncIterator[tuple[Attempts, Installed | None]]:
+        """Install the application if need be, and send its requests during the block. Raises Ended if it fails."""
+        options, installed = self.options, None
+        async with contextlib.AsyncExitStack() as stack:
+            if options.installation:
+                own = options.namespace, options.targets, bool(options.steps), options.recovery_timeout_s
+                order = Order(options.installation, *own, options.policy or Policy(), successor)
+                installing = install_on_temporary_cluster(order, logbook, self.stop, self.progress)
+                installed = await stack.enter_async_context(installing)
             try:
-                validate_setup(options)
-                if options.installation:
-                    own = options.namespace, options.targets, bool(options.steps), options.recovery_timeout_s
-                    order = Order(options.installation, *own, options.policy or Policy())
-                    installing = install_on_temporary_cluster(order, logbook, self.stop, self.progress)
-                    installed = await stack.enter_async_context(installing)
-                try:
-                    first = await self._open(stack, installed, logbook, self.stop, self.progress)
-                except FaultError as error:
-                    raise FaultError(await explain_error(installed, logbook, error)) if installed else error from None
-                await self._run_scenarios(first, installed, free_bytes)
+                attempts = await self._open(stack, installed, logbook, self.stop, self.progress)
+            except FaultError as error:
+                raise FaultError(await explain_error(installed, logbook, error)) if installed else error from None
             except Unhealthy as reason:
                 logbook.doubts.append(await installed.explain(str(reason)) if installed else str(reason))
-            except Interrupted, NoPods:
-                pass  # Each scenario has undone its own changes, and the missing pods are among the doubts.
+                raise Ended from None
+            yield attempts, installed
+
+    def build_orders(self, bench: Bench) -> Orders:
+        """Return what the user wants of the scenarios on a cluster."""
+        options = self.options
+        replayed = replace(self.typed, namespace=bench.settings.namespace)
+        return Orders(
+            options.policy or Policy(),
+            options.known or Learnt(),
+            options.fixes,
+            lambda planned, learnt: build_replay_command(bench.settings.cluster, replayed, [planned], learnt),
+        )
 
     async def _acknowledge_interruption(self) -> None:
         while not self.stop.is_set():  # noqa: ASYNC110  # A signal handler cannot set an event.
@@ -101,8 +134,11 @@ class Course:
             or any(each.scenario.subject is Subject.PLACE for each in options.selection),
             rate=options.rate,
             upgrades=installed.upgrades if installed else (),
+            deployer=installed.deployer if installed else None,
         )
         steps = parse_steps(options.steps, options.step_until, options.trust_steps)
+        if installed and installed.helm:
+            steps = steps.with_programs(os.path.dirname(installed.helm))
         targets = installed.targets if installed else options.targets
         namespaces = installed.namespaces if installed else ()
         bench = await open_bench(stack, settings, targets, steps, logbook, stop, progress, namespaces)
@@ -110,7 +146,7 @@ class Course:
         sent = fill_requests(options, installed.values) if installed else options
         wishes = Wishes(sent.parsed_requests, bool(sent.requests), sent.headers, sent.optional, sent.singletons)
         baseline, health_requests = await run_baseline(
-            bench, replace(wishes, is_copy=logbook is not self.shared.logbook), logbook
+            bench, replace(wishes, is_copy=progress is not self.progress), logbook
         )
         bench.observer.calm.add_installation(begun_s, bench.calm_s)
         await complete_topology(bench)
@@ -126,11 +162,15 @@ class Course:
         installed.stop_recording()
         return functools.partial(self._open, stack, installed, logbook, stop, quiet)
 
-    async def _run_scenarios(self, first: Attempts, installed: Installed | None, free_bytes: int) -> None:
+    async def _run_scenarios(
+        self, first: Attempts, installed: Installed | None, free_bytes: int, skipped: Collection[str]
+    ) -> None:
         """Plan and run the scenarios. `free_bytes` was free before the first cluster."""
         options, logbook, bench = self.options, self.shared.logbook, first.bench
         add_version(first, "as installed" if installed else "as found", installed.objects if installed else ())
         stages = plan_stages(bench.topology, len(options.steps), options.selection)
+        stages = [[each for each in stage if each.name not in skipped] for stage in stages]
+        stages = [stages[0], *filter(None, stages[1:])]
         logbook.only += options.selection
         logbook.applicable += list_applicable(bench.topology, len(options.steps))
         copies = 0
@@ -140,14 +180,7 @@ class Course:
             is_single = options.installation.allowed_hosts or options.installation.is_kept
             scenarios = sum(not each.scenario.is_passive for each in stages[0])
             copies = await count_clusters(bench, options.jobs, scenarios, free_bytes, is_repeatable=not is_single) - 1
-        replayed = replace(options, namespace=bench.settings.namespace)
-        orders = Orders(
-            options.policy or Policy(),
-            options.known or Learnt(),
-            options.fixes,
-            lambda planned, learnt: build_replay_command(bench.settings.cluster, replayed, [planned], learnt),
-        )
-        runner = Runner(first, orders, stages, has_copies=copies > 0)
+        runner = Runner(first, self.build_orders(bench), stages, has_copies=copies > 0)
         async with contextlib.AsyncExitStack() as stack:
             if installed:
                 further = Copies(first, runner, functools.partial(self._install_copy, installed))

@@ -14,6 +14,15 @@ from argosy._faults.engine.evidence import Cause, Evidence, Request
 from argosy._kube.objects.types import JsonObject
 
 
+class Role(StrEnum):
+    """What a version is to the check."""
+
+    CHECKED = "checked"
+    RELEASED = "released"
+    UPGRADED = "upgraded"
+    """The new version on the cluster that had the released one."""
+
+
 @dataclass(frozen=True)
 class Version:
     """One state of the application's manifests."""
@@ -27,6 +36,7 @@ class Version:
     health_requests: Collection[str] = ()
     rendered: Sequence[JsonObject] = ()
     """Its workloads and autoscalers as the user wrote them, if that is known."""
+    role: Role = Role.CHECKED
 
 
 class Reason(StrEnum):
@@ -127,6 +137,10 @@ class Logbook:
     relapses: list[Relapse] = field(default_factory=list)
     decisions: list[Decision] = field(default_factory=list)
     trials: list[Tried] = field(default_factory=list)
+    released: str | None = None
+    """What the user has called the released version, if the check has one."""
+    comparisons: list[Decision] = field(default_factory=list)
+    """The failed scenarios, or those that stand in for them, as they ran on the released version."""
 
     # What the installation and the baseline have found, as in `CheckResult`.
     doubts: list[str] = field(default_factory=list)
@@ -140,6 +154,12 @@ class Logbook:
     kept: str = ""
     defects: list[Cause] = field(default_factory=list)
     """What is wrong with the rendered objects, so that their pods could not start in production."""
+
+    @property
+    def checked(self) -> list[Version]:
+        """The versions that the result is about. That after the upgrade counts only if no other scenario ran."""
+        own = [each for each in self.versions if each.role is Role.CHECKED]
+        return own or [each for each in self.versions if each.role is Role.UPGRADED]
 
     def add_run(self, run: Run) -> int:
         """Add a run, and return its number."""

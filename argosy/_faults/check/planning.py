@@ -51,7 +51,7 @@ class Planned:
     def name(self) -> str:
         """Its kind, or for a phase a name such as `rollout-after-step` or `rollout-after-step-2`."""
         if self.follows is None:
-            return self.kind
+            return self.scenario.shown_as or self.kind
         number = self.follows.subject if self.follows.scenario.subject is Subject.STEP else "1"
         return f"{self.kind}-after-{self.follows.name}" + ("" if number == "1" else f"-{number}")
 
@@ -70,8 +70,10 @@ WITHOUT_FAULTS: Final = next(each for each in SCENARIOS.values() if each.scenari
 def parse_planned(text: str) -> Planned:
     """Parse a value of `--only`. Raises FaultError."""
     name, _, subject = (part.strip() for part in text.partition(":"))
-    if (kind := name.lower().replace("_", "-")) not in SCENARIOS:
-        raise FaultError(f"--only {text}: expected KIND or KIND:SUBJECT, with one of {', '.join(SCENARIOS)}")
+    if (kind := name.lower().replace("_", "-")) not in (
+        names := dict.fromkeys(each.name for each in SCENARIOS.values())
+    ):
+        raise FaultError(f"--only {text}: expected KIND or KIND:SUBJECT, with one of {', '.join(names)}")
     return Planned(kind, subject)
 
 
@@ -84,6 +86,7 @@ def list_applicable(topology: Topology, steps: int) -> list[Planned]:
         Subject.PLACE: [""] if topology.components else [],
         Subject.APPLICATION: [""] if topology.clients else [],
         Subject.STEP: [str(number + 1) for number in range(steps)],
+        Subject.RELEASE: [],
         Subject.CLUSTER: [],
     }
     kinds = (each for each in SCENARIOS.values() if each.scenario.applies(topology))
@@ -107,23 +110,33 @@ def plan_stages(topology: Topology, steps: int, only: Sequence[Planned] = ()) ->
         pairs = [(wanted, each) for each in planned for wanted in only if selects(topology, wanted, each)]
         chosen = (wanted if wanted.scenario.subject is Subject.PLACE else each for wanted, each in pairs)
         planned = list(dict.fromkeys(chosen))
-    has_version = any(each.scenario.makes_version for each in planned)
+    if any(each.scenario.makes_version for each in planned):
+        # Only the cluster that has made a version has it, so all that follows runs there.
+        early = [each for each in planned if each.scenario.precedes_versions or each.scenario.makes_version]
+        first, *rest = _split_stages(topology, [each for each in planned if each not in early])
+        return [[], *(_add_phases(topology, each) for each in early), *filter(None, [first]), *rest]
+    return _split_stages(topology, planned)
 
-    def is_late(each: Planned) -> bool:
-        own = each.scenario
-        is_waiting = own.awaits_version and has_version
-        return own.makes_version or is_waiting or bool(own.then) or own.is_lasting(topology, each.subject)
 
-    stages = [[each for each in planned if not is_late(each)]]
-    for each in filter(is_late, planned):
-        phases = ((phase.disturbance, name) for phase in each.scenario.then for name in phase.list_subjects(topology))
-        stages.append([each, *(Planned.of(*phase, follows=each) for phase in phases)])
-    return stages
+def _split_stages(topology: Topology, planned: Sequence[Planned]) -> list[list[Planned]]:
+    late = [each for each in planned if each.scenario.then or each.scenario.is_lasting(topology, each.subject)]
+    return [[each for each in planned if each not in late], *(_add_phases(topology, each) for each in late)]
+
+
+def _add_phases(topology: Topology, planned: Planned) -> list[Planned]:
+    phases = ((each.disturbance, name) for each in planned.scenario.then for name in each.list_subjects(topology))
+    return [planned, *(Planned.of(*phase, follows=planned) for phase in phases)]
+
+
+def plan_change() -> list[Planned]:
+    """Return the scenarios that go from the released version to the new one and back."""
+    own = (each for each in SCENARIOS.values() if each.scenario.subject is Subject.RELEASE)
+    return [one for each in own for one in _add_phases(Topology(), each)]
 
 
 def selects(topology: Topology, wanted: Planned, planned: Planned) -> bool:
     """Return whether a value of `--only` names a scenario."""
-    if wanted.kind != planned.kind or planned.follows:
+    if wanted.name != planned.name or planned.follows:
         return False
     if not wanted.subject or wanted.scenario.subject is Subject.PLACE:
         return True

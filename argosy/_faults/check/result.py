@@ -14,7 +14,8 @@ class CheckFinding(msgspec.Struct):
     those names with commas between them, as `--accept` takes them. `replay` is a command that runs the scenario
     again. `fix` describes a change to the manifests, `patch` is that change, and `trial` says what happened with it.
     `is_fixed` is whether it cured the scenario, or None if that is not known. `advice` is a change that was not
-    tried. `output` is the end of what the last failed run of a `--traffic` command printed.
+    tried. `output` is the end of what the last failed run of a `--traffic` command printed. `is_known` is whether the
+    released version of `--from` has it too, in which case it also `is_accepted`.
     """
 
     id: str
@@ -33,6 +34,7 @@ class CheckFinding(msgspec.Struct):
     replay: str = ""
     names: list[str] = []
     output: str = ""
+    is_known: bool = False
 
 
 class CheckRisk(msgspec.Struct):
@@ -75,7 +77,8 @@ class Excused(msgspec.Struct):
 class ScenarioResult(msgspec.Struct):
     """How one scenario ended.
 
-    `outcome` is `passed`, `failed`, `accepted`, `inconclusive` or `not covered`. `text` says what was done and seen,
+    `outcome` is `passed`, `failed`, `accepted`, `known`, `at risk`, `inconclusive` or `not covered`.
+    `text` says what was done and seen,
     or why the scenario does not count. `goal` says what it had to show, and `findings` why it failed. `version`
     is the state of the application that it began with: `as installed`, or for example `after step 1`. `excused`
     is the harm that did not count against it.
@@ -109,7 +112,7 @@ class CheckResult(msgspec.Struct):
     as failures if `is_strict`. `stand_ins` lists what the temporary cluster has provided in place of production's.
     `evidence` is the directory with the logs of an application that did not work, and `kept` the cluster of `--keep`.
     `saved` is the file with all that was observed, which `argosy judge` reads. `excused` is the harm between the
-    scenarios that did not count.
+    scenarios that did not count. `versions` has the images of each version, with their digests.
     """
 
     target: str
@@ -137,6 +140,7 @@ class CheckResult(msgspec.Struct):
     kept: str = ""
     saved: str = ""
     excused: list[Excused] = []
+    versions: dict[str, list[str]] = {}
 
     def note(self, text: str) -> None:
         """Add a note, unless the result has it already."""
@@ -156,7 +160,7 @@ class CheckResult(msgspec.Struct):
             *self.unrestored,
             *(one.text for one in self.scenarios if one.outcome == "inconclusive"),
         ]
-        if not any(each.outcome in ("passed", "accepted") for each in self.scenarios):
+        if not any(each.outcome in ("passed", "accepted", "known") for each in self.scenarios):
             doubts.append("no scenario has passed")
         is_at_risk = self.is_strict and not all(each.is_accepted for each in self.risks)
         return Verdict.of(has_failed=bool(self.findings) or is_at_risk, doubts=doubts).value

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from argosy._base.errors import UserError
 from argosy._base.host import real_host
+from argosy._faults.check.change_course import conduct_change
 from argosy._faults.check.course import Course
 from argosy._faults.check.judging.acceptance import Acceptance, Policy, parse_findings
 from argosy._faults.check.judging.conclusion import conclude
@@ -46,9 +47,11 @@ def run_check(cluster: str, options: CheckOptions, console: Console) -> tuple[Ch
         logbook.patches = options.installation.patches if options.installation else ()
         logbook.report = reserve_path(options.report, "check", host.rng.token(4).hex())
         stop, loop = Interrupt(), LoopThread()
+        course = Course(cluster, options, Shared(logbook), stop, Progress(console.say, has_times=True), options)
+        has_released = options.installation and options.installation.has_released
         try:
             with stop_on_signals(stop, ABANDONING_SIGNALS):
-                loop.run(Course(cluster, options, Shared(logbook), stop, Progress(console.say, has_times=True)).run())
+                loop.run(course.run(conduct_change if has_released else Course.check))
         except (UserError, ApiError, OSError) as error:
             if (trouble := machine.find_trouble(error)) is None:
                 raise

@@ -14,6 +14,7 @@ from argosy._faults.engine.application.patience import MAX_BACKOFF_S, measure_st
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.caveats import report_lapse
 from argosy._faults.engine.changes.runner import ChangeRunner
+from argosy._faults.engine.deployer import Deployer
 from argosy._faults.engine.evidence import Evidence, PodTimeline
 from argosy._faults.engine.interrupt import Interrupt, Interrupted, poll
 from argosy._faults.engine.judges.crashes import has_stayed_up, is_crash_looping
@@ -64,6 +65,8 @@ class Settings:
     """The requests per second."""
     upgrades: Sequence[Sequence[str]] = field(default=(), repr=False)
     """For each chart that the check has installed, the command that upgrades it with unchanged inputs."""
+    deployer: Deployer | None = None
+    """What upgrades the application, if the cluster has the released version for that."""
 
 
 @dataclass

@@ -39,6 +39,8 @@ class Subject(Enum):
     """Once, without a subject."""
     STEP = auto()
     """Once for each of the user's steps, by its number."""
+    RELEASE = auto()
+    """Once, on a cluster of its own that has the released version."""
     CLUSTER = auto()
     """Last on each cluster, whatever `--only` says."""
 
@@ -65,6 +67,11 @@ class Scenario:
     applies: Callable[[Topology], object] = lambda _topology: True
     """Returns whether the application has what it acts on. If not, it is neither planned nor missed."""
 
+    shown_as: str = ""
+    """The name of the scenario whose place it takes, if it has one."""
+    risk: str = ""
+    """If its failure is only a risk, the rule of that."""
+
     # What it observes.
     outage: Outage = NO_OUTAGE
     facts: type | None = None
@@ -86,9 +93,9 @@ class Scenario:
     is_lasting: Callable[[Topology, str], bool] = lambda _topology, _subject: False
     """Returns whether it changes this subject for good. It then runs after all others and their trials."""
     makes_version: bool = False
-    """Whether it leaves another version of the application. It then runs only once, alone, and among the last."""
-    awaits_version: bool = False
-    """Whether it runs after the scenarios that make a version, if any does."""
+    """Whether it leaves another version of the application. It then runs only once, and on the first cluster."""
+    precedes_versions: bool = False
+    """Whether it would undo a new version. All other scenarios run on the last one that is made."""
     then: tuple[Phase, ...] = ()
     """What follows it at once on the same cluster, each with a verdict of its own. It then runs among the last."""
 

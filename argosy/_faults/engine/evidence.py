@@ -82,6 +82,7 @@ class Symptom(StrEnum):
     """A container ended, or a process was killed for lack of memory."""
     UNREADY = "unready"
     FAILED_JOB = "failed-job"
+    FAILED_TEST = "failed-test"
     LOST_DATA = "lost-data"
     """The application no longer works with a dependency whose pods were replaced."""
     NEEDS_OPTIONAL = "needs-optional"
@@ -179,6 +180,16 @@ class FailedJob:
 
 
 @dataclass(frozen=True)
+class LogLine:
+    """The first of some lines that differ only in their numbers."""
+
+    workload: str
+    at_s: float
+    text: str
+    count: int = 1
+
+
+@dataclass(frozen=True)
 class Aftermath:
     """The time after a loss or an outage in which errors may still show."""
 
@@ -253,6 +264,10 @@ class Evidence:
     """Why it tested nothing, although that is nobody's fault. It can still fail."""
     lapse: str | None = None
     """How a fault was not in effect for all of its time. The scenario is then repeated, unless it has failed."""
+    failed_tests: Mapping[str, str] = field(default_factory=dict)
+    """Why `helm test` failed afterwards, by each release that had passed it before."""
+    new_lines: Sequence[LogLine] = ()
+    """What the pods logged for the first time, if the scenario has made a new version."""
     own: Any = None
     """What only this scenario observes, in the type that its `Scenario.facts` names. Read it with `read_own`."""
 

@@ -38,10 +38,16 @@ def format_markdown(report: Report) -> str:
         blocks += ["### Accepting findings", _escape(report.accepting.text), _fence(report.accepting.entries, "yaml")]
     blocks += _list("Warnings", report.warnings)
     accepted = [
-        *((", ".join(each.names) or each.id, each.reason) for each in report.problems if each.is_accepted),
+        *(
+            (", ".join(each.names) or each.id, each.reason)
+            for each in report.problems
+            if each.is_accepted and not each.is_known
+        ),
         *((f"risk {each.name}", each.reason) for each in report.risks if each.is_accepted),
     ]
     blocks += _list("Accepted", dict.fromkeys(": ".join(filter(None, each)) for each in accepted))
+    known = (each for each in report.problems if each.is_known)
+    blocks += _list("Known, because the released version has them too", [", ".join(each.names) for each in known])
     if report.cases:
         rows = [(LABELS[each.outcome], each.title, each.text) for each in report.cases]
         blocks += ["### Scenarios", _tabulate([("Result", "Scenario", "What happened"), *rows])]

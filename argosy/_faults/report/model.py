@@ -12,10 +12,12 @@ from argosy._base.well_known import SECRET_PLACEHOLDER
 from argosy._faults.report.plot import Plot
 from argosy._kube.objects.types import JsonObject
 
-Outcome = Literal["passed", "failed", "accepted", "inconclusive", "not covered"]
+Outcome = Literal["passed", "failed", "accepted", "known", "at risk", "inconclusive", "not covered"]
 LABELS: Final[dict[Outcome, str]] = {
     "failed": "FAIL",
     "accepted": "ACCEPTED",
+    "known": "KNOWN",
+    "at risk": "RISK",
     "inconclusive": "INCONCLUSIVE",
     "passed": "PASS",
     "not covered": "not covered",
@@ -66,6 +68,8 @@ class Problem:
     """Why it is accepted."""
     output: str = ""
     """The end of what a failed command printed."""
+    is_known: bool = False
+    """Whether it is accepted only because the released version has it too."""
 
 
 @dataclass(frozen=True)

@@ -46,7 +46,8 @@ def format_problem(problem: Problem, *, names_cases: bool = True, shows_id: bool
     """Yield the lines about one problem. Its cause is worded as in the first case that showed it."""
     first, *others = problem.showings
     if problem.is_accepted:
-        yield f"ACCEPTED  {', '.join(each.case for each in problem.showings)}: {first.text}"
+        label = "KNOWN" if problem.is_known else "ACCEPTED"
+        yield f"{label}  {', '.join(each.case for each in problem.showings)}: {first.text}"
         if problem.reason:
             yield f"{INDENT}{', '.join(problem.names)}: {problem.reason}"
         return

@@ -5,6 +5,7 @@ stand before those that were typed, so both have one parser.
 """
 
 import inspect
+import keyword
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
@@ -41,7 +42,7 @@ class _Command(GroupedFlagsCommand):
     headings = {  # The base class declares it as a class variable.
         f"{heading} options": " ".join(each.flag for each in _FLAGS if each.heading == heading)
         + (" --help" if heading == "General" else "")
-        for heading in ("Request", "Temporary cluster", "Chart", "Scenario", "File", "General")
+        for heading in ("Request", "Temporary cluster", "Chart", "Released version", "Scenario", "File", "General")
     }
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
@@ -86,6 +87,7 @@ def _build_parameter(option: Option) -> inspect.Parameter:
         settings = typer.Option(*names, help=text, metavar=option.metavar, show_default=bool(default))
     annotation = NameOption if option.flag == "--name" else Annotated[kind, settings]
     name = option.flag.lstrip("-").replace("-", "_")
+    name += "_" if keyword.iskeyword(name) else ""
     return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=annotation)
 
 

@@ -16,3 +16,9 @@ orders:
   enabled: false
   # Whether the worker removes a job from the queue before it has done the work, instead of afterwards.
   acknowledgeEarly: true
+
+# v2.yaml turns this part on.
+migrations:
+  enabled: false
+  # Whether the migration of version 2 keeps the table that version 1 reads.
+  keepOldTable: false

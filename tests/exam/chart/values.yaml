@@ -7,7 +7,7 @@ files: {}
 migrate: []
 # {service: NAME, annotations: {}}
 ingress: {}
-# NAME: {kind, annotations, labels, spec, podMetadata, pod, isSpread, pdb, service, containers, volumes, mounts}
+# NAME: {kind, annotations, labels, spec, selector, podMetadata, pod, isSpread, pdb, service, containers, volumes, mounts}
 # `spec`, `pod`, `pdb` and `service` go into the specs of their objects. Containers, volumes and mounts go by name.
 workloads: {}
 # NAME: the template of a further object.

@@ -9,10 +9,14 @@ from typing import Final, NamedTuple
 
 from argosy._faults.check.judging.attempts import Attempt, Finding
 from argosy._faults.check.judging.keys import Key
+from argosy._faults.check.planning import Planned
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Cause, Symptom
 from argosy._faults.report.ids import digest, is_id
 
+MAX_GROWTH: Final = 3
+"""The counts of two runs of the same weakness differ by less than this factor."""
+KNOWN: Final = "the released version has it too"
 FIRST_REASON: Final = "Not fixed yet."
 _PLAIN_YAML: Final = re.compile(r"[a-z][\w ./-]*", re.ASCII)
 
@@ -29,6 +33,24 @@ class Acceptance:
     expires: date | None = None
     """The last day on which it counts."""
     is_expired: bool = False
+    is_known: bool = False
+    """Whether it is no entry, but stands for a failure of the released version."""
+
+
+@dataclass(frozen=True)
+class Known:
+    """A failure that the released version has too."""
+
+    planned: Planned
+    """The new version's scenario."""
+    key: Key
+    size: int
+    """How many requests, keys or pods it concerned in the released version."""
+
+    def covers(self, attempt: Attempt, finding: Finding, key: Key) -> bool:
+        """Return whether the new version has failed in the same way, and not clearly more."""
+        is_same = (self.planned, self.key) == (attempt.run.planned, key)
+        return is_same and finding.failure.size <= MAX_GROWTH * max(self.size, MAX_GROWTH)
 
 
 class Spellings(NamedTuple):
@@ -77,14 +99,27 @@ class Policy:
     """The check file, if there is one."""
     is_narrowed: bool = False
     """Whether flags leave out a part of what that file asks for."""
+    known: Sequence[Known] = ()
 
     def find(self, spellings: Spellings) -> list[Acceptance]:
         """Return the acceptances that count for a key."""
         return [each for each in self.accepted if not each.is_expired and _names_any(each, spellings.exact)]
 
     def accepts_finding(self, attempt: Attempt, finding: Finding) -> bool:
-        """Return whether all keys of a finding are accepted."""
-        return all(self.find(Spellings.of_finding(attempt, finding, key)) for key in finding.by_key)
+        """Return whether all keys of a finding are accepted or known."""
+        return all(self.find_for(attempt, finding, key) for key in finding.by_key)
+
+    def find_for(self, attempt: Attempt, finding: Finding, key: Key) -> list[Acceptance]:
+        """Return the acceptances that count for a finding's key, or else one that says that it is known."""
+        is_known = not self.is_strict and any(each.covers(attempt, finding, key) for each in self.known)
+        return self.find(Spellings.of_finding(attempt, finding, key)) or (
+            [Acceptance(str(key), KNOWN, is_known=True)] if is_known else []
+        )
+
+    def knows_finding(self, attempt: Attempt, finding: Finding) -> bool:
+        """Return whether a finding passes only because the released version has it too."""
+        found = [self.find_for(attempt, finding, key) for key in finding.by_key]
+        return all(found) and any(each[0].is_known for each in found)
 
     def list_outdated(self, seen: Sequence[Spellings], *, is_complete: bool) -> Iterator[str]:
         """Yield a warning for each acceptance that is too wide or has expired, or that a whole run did not need."""

@@ -15,6 +15,7 @@ from argosy._faults.check.logbook import Reason, Relapse, Run
 from argosy._faults.engine.account.allowances import Account
 from argosy._faults.engine.account.verdict import draw_account, judge, may_be_chance
 from argosy._faults.engine.causes.explain import find_causes, find_rest
+from argosy._faults.engine.causes.logs import quote_new_lines
 from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Fix, Request, Symptom
 from argosy._faults.engine.judges.judgement import BUSY
 from argosy._faults.engine.judges.requests import describe_losses, list_failed
@@ -22,6 +23,7 @@ from argosy._faults.engine.judges.stalls import MAX_LONGER_S, list_pauses
 from argosy._faults.report.model import Outcome
 
 MAX_RUNS: Final = 3
+MAX_RARE: Final = 3
 MANY_FAILED: Final = 0.5
 MAX_UNEXPLAINED_SHARE: Final = 0.2
 """If the causes of a failure leave more of it unexplained, that part is a finding from the start."""
@@ -39,12 +41,14 @@ class Finding:
 
     @property
     def is_slight(self) -> bool:
-        """Whether it is a single lost request, or a pod that was unready for a while."""
-        failure = self.failure
-        is_single = failure.symptom is Symptom.LOST_REQUESTS and len(failure.requests) == 1
-        return not failure.is_lasting and (
-            failure.symptom is Symptom.UNREADY or (is_single and not failure.requests[0].is_command)
+        """Whether it is a single lost request in each of a few pods, or a pod that was unready for a while."""
+        failure, lost = self.failure, self.failure.requests
+        # Each pod that stops is another chance for the same race.
+        are_single = len({each.pod for each in lost}) == len(lost) <= MAX_RARE and not any(
+            each.is_command for each in lost
         )
+        is_rare = failure.symptom is Symptom.LOST_REQUESTS and are_single
+        return not failure.is_lasting and (is_rare or failure.symptom is Symptom.UNREADY)
 
     @property
     def causes(self) -> list[Cause]:
@@ -110,8 +114,10 @@ class Attempt:
         """Whether so few requests have failed that they might do so without any fault."""
         sent = len(self.evidence.list_sent()) if self.evidence else 0
         failures = (each.failure for each in self.findings)
+        # A cause has tied the failure to a change, after which the application is no longer the same.
+        is_tied = self.run.planned.scenario.makes_version and self.is_explained
         is_calm = self.run.planned.category is Category.CALM
-        return not is_calm and all(
+        return not (is_calm or is_tied) and all(
             0 < len(each.requests) < MANY_FAILED * sent and not each.is_certain for each in failures
         )
 
@@ -179,6 +185,8 @@ def assess(run: Run, relapse: Relapse | None = None) -> Attempt:
 def _explain(run: Run, evidence: Evidence, failure: Failure) -> Iterator[Finding]:
     def build(failure: Failure, usual: list[Cause]) -> Finding:
         causes = run.planned.scenario.explain(evidence, failure, usual)
+        if causes and (quoted := quote_new_lines(evidence, failure)):
+            causes = [replace(causes[0], text="; ".join([causes[0].text, *quoted])), *causes[1:]]
         return Finding(failure, sort_causes(run.planned, evidence, failure, causes))
 
     finding, rest = build(failure, find_causes(evidence, failure)), find_rest(evidence, failure)
@@ -224,7 +232,8 @@ def settle_unaccepted(
     first, evidence = failed[0], failed[0].evidence
     if evidence and first.run.planned.scenario.makes_version:  # Other scenarios are repeated to rule out chance.
         is_chance = all(not each.causes and may_be_chance(evidence, each.failure) for each in first.findings)
-        text = f"{first.text}, but nothing links that to the step, and it runs only once; repeat it to be sure"
+        doubt = f"nothing links that to the {first.run.planned.name}, and it runs only once"
+        text = f"{first.text}, but {doubt}; repeat it to be sure"
         return first.doubt(text) if is_chance else _compare(first, control)
     if len(failed) > 1 or first.is_proven(confirmed):
         return _compare(failed[-1], control)

@@ -1,23 +1,26 @@
 """Computes a check's result from its logbook and from what the user lets pass."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from argosy._diagnosis.traffic.scene import group
 from argosy._faults.check.judging import coverage, patches
-from argosy._faults.check.judging.acceptance import Policy, Spellings
+from argosy._faults.check.judging.acceptance import KNOWN, Policy, Spellings
 from argosy._faults.check.judging.attempts import Attempt, Finding
 from argosy._faults.check.judging.keys import Key, join_names
-from argosy._faults.check.judging.records import Record, TrialResult, list_records, list_shown
+from argosy._faults.check.judging.known import list_known
+from argosy._faults.check.judging.records import Record, TrialResult, demote, list_records, list_shown
 from argosy._faults.check.judging.risks import drop_reported, find_risks_of_version
-from argosy._faults.check.logbook import Logbook
+from argosy._faults.check.logbook import Logbook, Version
 from argosy._faults.check.planning import WITHOUT_FAULTS
 from argosy._faults.check.result import CheckFinding, CheckResult, CheckRisk, Excused, ScenarioResult
 from argosy._faults.engine.account.allowances import Effect
 from argosy._faults.engine.account.harms import Kind
 from argosy._faults.engine.causes.facts import list_facts, read_output
+from argosy._faults.engine.causes.logs import quote_new_lines
 from argosy._faults.engine.evidence import Cause, Fix
 from argosy._faults.engine.needs import measure_needs
+from argosy._kube.objects import meta
 
 
 @dataclass(frozen=True)
@@ -37,7 +40,11 @@ class Conclusion:
 
 def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
     """Judge all runs of a check."""
-    every, versions = list_records(logbook, policy.accepts_finding), logbook.versions
+    every, versions = list_records(logbook, policy.accepts_finding), logbook.checked
+    if logbook.comparisons:
+        policy = replace(policy, known=list(list_known(logbook, every)))
+        every = list_records(logbook, policy.accepts_finding)
+    every = list(map(demote, every))
     records = list_shown(every, logbook.only)
     found = [
         *(find_risks_of_version(versions[-1]) if versions else ()),
@@ -69,6 +76,7 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
         stand_ins=logbook.stand_ins,
         evidence=logbook.evidence,
         kept=logbook.kept,
+        versions={each.name: _list_images(each) for each in logbook.versions},
         excused=_list_excused([each.attempt for each in every if each.planned == WITHOUT_FAULTS], policy),
     )
     seen = [Spellings.of_risk(each) for each in found]
@@ -91,16 +99,29 @@ def _build_scenario(logbook: Logbook, record: Record, policy: Policy) -> Scenari
     findings = [_build_finding(record, *each, policy) for each in zip(attempt.findings, record.trials, strict=True)]
     version = logbook.versions[attempt.run.version].name if logbook.versions else ""
     excused = _list_excused([attempt], policy)
+    outcome = (
+        "known" if attempt.outcome == "accepted" and any(each.is_known for each in findings) else attempt.outcome
+    )
     return ScenarioResult(
         planned.name,
         attempt.run.subject,
-        attempt.outcome,
+        outcome,
         attempt.text,
         findings,
         planned.scenario.goal,
         version,
         excused,
     )
+
+
+def _list_images(version: Version) -> list[str]:
+    """Return the images that a version's pods ran, each with its digest."""
+    found = set()
+    for pod in (each.pod for each in version.objects.pods):
+        names = {each["name"]: each.get("image", "") for each in meta.spec(pod)["containers"]}
+        for status in (each for each in meta.status(pod).get("containerStatuses") or () if each.get("imageID")):
+            found.add(f"{names[status['name']].partition('@')[0]}@{status['imageID'].rpartition('@')[2]}")
+    return sorted(found)
 
 
 def _list_excused(attempts: Sequence[Attempt], policy: Policy) -> list[Excused]:
@@ -113,12 +134,19 @@ def _list_excused(attempts: Sequence[Attempt], policy: Policy) -> list[Excused]:
         excused.append(
             Excused(str(rule), rule.reason, kind.value, len(same), sorted({each.pod for _, each in same} - {""}))
         )
-    for finding in (each for one in attempts for each in one.findings if policy.accepts_finding(one, each)):
-        failure, reason = finding.failure, f"you have accepted {join_names(finding.by_key)}"
+    for attempt, finding in (
+        (one, each) for one in attempts for each in one.findings if policy.accepts_finding(one, each)
+    ):
+        failure, names = finding.failure, join_names(finding.by_key)
+        name, reason = (
+            ("known", f"{KNOWN}: {names}")
+            if policy.knows_finding(attempt, finding)
+            else ("accepted", f"you have accepted {names}")
+        )
         harm = Kind.LOST_KEY if failure.writes else Kind.FAILED_REQUEST if failure.requests else failure.symptom
         count = failure.size - (finding.rest.failure.size if finding.rest else 0)
         pods = sorted({*failure.pods, *(each.pod for each in failure.requests)} - {""})
-        excused.append(Excused("accepted", reason, harm.value, count, pods))
+        excused.append(Excused(name, reason, harm.value, count, pods))
     return excused
 
 
@@ -132,7 +160,9 @@ def _build_finding(record: Record, finding: Finding, trial: TrialResult, policy:
         rule=causes[0].rule if causes else "",
         workload=next(iter(finding.by_key)).workload,
         cause="\n".join(dict.fromkeys(each.text for each in causes)),
-        facts=[] if causes else [*list_facts(evidence, failure), *evidence.diagnosis.splitlines()],
+        facts=[]
+        if causes
+        else [*quote_new_lines(evidence, failure), *list_facts(evidence, failure), *evidence.diagnosis.splitlines()],
         advice="\n".join(dict.fromkeys(each.advice for each in causes if each.advice)),
         fix=", and ".join(each.text for each in finding.fixes),
         patch=finding.patch,
@@ -140,6 +170,7 @@ def _build_finding(record: Record, finding: Finding, trial: TrialResult, policy:
         is_fixed=trial.is_fixed,
         is_accepted=policy.accepts_finding(record.attempt, finding),
         replay=record.decision.replay,
+        is_known=policy.knows_finding(record.attempt, finding),
         names=list(map(str, finding.by_key)),
         output=read_output(failure.requests),
     )
@@ -164,7 +195,7 @@ def _tabulate_needs(records: Sequence[Record]) -> dict[str, dict[str, dict[str, 
 
 def _list_notes(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
     yield from logbook.notes
-    for version in logbook.versions:
+    for version in logbook.checked:
         for each in version.topology.dependencies:
             # The target's manifests cannot change this, so it is no risk of theirs.
             is_own = each.namespace == version.namespace and each.workload in version.topology.targets

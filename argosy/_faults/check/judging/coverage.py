@@ -16,9 +16,9 @@ from argosy._kube.objects.types import JsonObject
 
 def list_doubts(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
     """Yield why the check cannot pass, even if no scenario has failed."""
-    doubts = list(logbook.doubts)
+    doubts = list(dict.fromkeys(logbook.doubts))
     if logbook.is_finished:
-        first = logbook.versions[0]
+        first = logbook.checked[0]
         doubts += list_unrun(first.topology, records, logbook.only)
         unused = sorted(each.dependency for each in list_lessons(records) if each.lesson is Lesson.UNUSED)
         doubts += doubt_idle_dependencies(logbook.requests, first.health_requests, unused)
@@ -34,13 +34,15 @@ def list_doubts(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
 def list_gaps(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
     """Yield what the verdict does not show, beside the scenarios that are not covered."""
     yield from logbook.not_covered
-    if not logbook.versions:
+    if not logbook.checked:
         return
-    topology = logbook.versions[-1].topology
+    topology = logbook.checked[-1].topology
     for each in topology.dependencies:  # Their pods may have roles, such as primary and replica.
         is_interchangeable = each.workload.startswith("deployment/") and each.workload in topology.components
         if each.replicas > 1 and not is_interchangeable:
             yield f"a failover between the {each.replicas} pods of {each.name}; pass the command for one as --step"
+    if logbook.released is None and not any(each.scenario.makes_version for each in logbook.plan):
+        yield "a change from an earlier version, and its rollback; pass --from"
     if left_out := _list_left_out(logbook):
         yield f"what --only left out: {', '.join(left_out)}"
     runs = (each.attempt.evidence for each in records if each.planned.scenario.teaches)

@@ -10,7 +10,7 @@ from argosy._faults.check.judging.keys import Key
 from argosy._faults.check.logbook import Decision, Logbook, Run, Tried
 from argosy._faults.check.planning import SCENARIOS, WITHOUT_FAULTS, Planned
 from argosy._faults.engine import needs
-from argosy._faults.engine.evidence import Evidence, Failure, Symptom
+from argosy._faults.engine.evidence import Cause, Evidence, Failure, Symptom
 from argosy._faults.engine.learnt import Fact
 
 _WORST_FIRST: Final = ("failed", "inconclusive", "accepted", "passed", "not covered")
@@ -91,6 +91,23 @@ def list_shown(records: Sequence[Record], only: Sequence[Planned]) -> list[Recor
         if has_news or is_doubt or (WITHOUT_FAULTS in only and not listed):
             shown.append(record)
     return shown
+
+
+def demote(record: Record) -> Record:
+    """Return a record whose failure is a risk, and whose doubt a gap, if its scenario says so."""
+    attempt, rule = record.attempt, record.planned.scenario.risk
+    if not rule or attempt.outcome not in ("failed", "inconclusive"):
+        return record
+    if attempt.outcome == "inconclusive":
+        return replace(record, attempt=replace(attempt, outcome="not covered", findings=()), trials=())
+    first = attempt.findings[0]
+    problem = "the change cannot be rolled back" if first.failure.is_lasting else "a rollback does harm"
+    text = "; ".join([f"{problem}: {first.failure.text}", *(each.text for each in first.causes[:1])])
+    advice = "Keep what the released version needs until a later release, or plan to fix forward."
+    risk = Cause(rule, next(iter(first.by_key)).workload, text, advice)
+    return replace(
+        record, attempt=replace(attempt, outcome="at risk", findings=(), risks=[*attempt.risks, risk]), trials=()
+    )
 
 
 def build_record(

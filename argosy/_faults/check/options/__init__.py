@@ -24,6 +24,7 @@ MAX_JOBS: Final = 16
 _request: Final = partial(option, heading="Request")
 _cluster: Final = partial(option, heading="Temporary cluster")
 _chart: Final = partial(_cluster, heading="Chart")
+_released: Final = partial(option, heading="Released version")
 _scenario: Final = partial(option, heading="Scenario")
 _output: Final = partial(option, is_replayed=False)
 _EVENTUALLY: Final = Option(
@@ -94,6 +95,28 @@ class Installation:
     allowed_hosts: Sequence[str] = _cluster(
         "--allow-host", (), "A name, address or CIDR outside the temporary cluster that its pods may reach. Others "
         "are refused.", metavar="HOST[:PORT]", key="allowHosts", adds_to_file=True)
+    released_ref: str = _released(
+        "--from", "", "Test the change from this Git revision, and fail only for what is new. pull-request is the "
+        "base of the pull request in GitHub Actions or GitLab CI.", metavar="REF")
+    released_chart: str = _released(
+        "--from-chart", "", "The released chart, in place of the last one of -f.", Kind.TEXT, "SOURCE",
+        description="The released chart, in place of the last one of `install`.")
+    released_version: str = _released(
+        "--from-chart-version", "", "The version to fetch of the released chart.", metavar="VERSION")
+    released_values: Sequence[str] = _released(
+        "--from-values", (), "A file with further values that only the released chart gets.", Kind.INPUT, "FILE")
+    released_settings: Sequence[str] = _released(
+        "--from-set", (), "A further value that only the released chart gets.", Kind.SETTING, "KEY=VALUE",
+        description="Further values that only the released chart gets, by their paths.")
+    released_images: Sequence[str] = _released(
+        "--from-image", (), "An archive or a Docker or Podman image that the released version runs.", Kind.IMAGE,
+        "IMAGE", key="fromImages")
+
+    @property
+    def has_released(self) -> bool:
+        """Whether it names a released version, from which the change is tested."""
+        chart = self.released_chart, self.released_version, self.released_values, self.released_settings
+        return any((self.released_ref, *chart, self.released_images))
 
     @property
     def locations(self) -> list[str]:

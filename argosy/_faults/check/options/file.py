@@ -56,6 +56,12 @@ def use_file(typed: Sequence[Given]) -> Iterator[tuple[UsedFile, list[Given]]]:
         yield UsedFile(path, typed, accepted), [*before, *own, *after]
 
 
+def read_keys(path: str, flags: Sequence[str]) -> list[Given]:
+    """Return the flags for some keys of a file in the working directory. Raises as `use_file` does."""
+    documents = parse_documents(path, read_text(path))
+    return _Reader(documents[0]).read([BY_FLAG[each] for each in flags])[0] if documents else []
+
+
 def _anchor(given: Given) -> Given:
     """Return a flag whose path means the same in another working directory."""
     if not given.value or given.flag not in BY_FLAG:
@@ -123,7 +129,7 @@ class _Reader:
 
     def _spell(self, kind: SchemaType, value: Any, path: FieldPath) -> Any:
         """Return the value of a header or of `set` as it is written. YAML takes `NO` and `on` for booleans."""
-        is_setting = path[-2] == BY_FLAG["--set"].key
+        is_setting = any(each.kind is Kind.SETTING and each.key == path[-2] for each in BY_FLAG.values())
         if path[-1] in ("true", "false"):
             self.report.add_error(path, "YAML takes this name for true or false; put it in quotes")
         if value is None:  # Helm removes a value that is null. An empty one has no spelling.

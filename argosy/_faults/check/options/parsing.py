@@ -27,7 +27,7 @@ def read_flags(given: Sequence[Given], file: UsedFile | None = None) -> CheckOpt
     installation = Installation(**_read_fields(Installation, given))
     if not installation.sources and installation != Installation(has_uplink=installation.has_uplink):
         raise ValueError(
-            "--image, --patch, --setup, --provided, --keep and --allow-host are for a temporary cluster, "
+            "--image, --patch, --setup, --provided, --keep, --allow-host and --from are for a temporary cluster, "
             "so they need -f"
         )
     if installation.allowed_hosts and not installation.has_uplink:

@@ -39,7 +39,7 @@ def list_problems(conclusion: Conclusion, *, is_brief: bool = False) -> list[Pro
     for record, scenario in zip(conclusion.records, conclusion.result.scenarios, strict=True):
         for finding, public in zip(record.attempt.findings, scenario.findings, strict=True):
             for key, causes in finding.by_key.items():
-                acceptances = conclusion.policy.find(Spellings.of_finding(record.attempt, finding, key))
+                acceptances = conclusion.policy.find_for(record.attempt, finding, key)
                 lost = list_lost_keys(record, finding.failure)
                 sightings.append(_Sighting(record, public, key, causes, acceptances, lost))
 
@@ -68,6 +68,7 @@ def _build(number: int, sightings: list[_Sighting], passed: list[Fix], *, is_bri
     showings = list(dict.fromkeys(map(_show, sightings)))
     problem = Problem(join_names(each.key for each in sightings), showings, bool(first.acceptances))
     problem.names = list(dict.fromkeys(str(each.key) for each in sightings))
+    problem.is_known = any(each.is_known for each in first.acceptances)
     problem.reason = describe_reasons(one for each in sightings for one in each.acceptances)
     if not causes:
         facts = first.finding.facts

@@ -21,7 +21,7 @@ from argosy._faults.check.reporting.lost_keys import list_lost_keys
 from argosy._faults.check.reporting.plots import draw_run
 from argosy._faults.check.reporting.problems import list_problems, list_risks
 from argosy._faults.check.reporting.saved_run import SavedRun
-from argosy._faults.check.reporting.tolerances import describe_condition, describe_excused
+from argosy._faults.check.reporting.tolerances import describe_condition, describe_excused, describe_news
 from argosy._faults.check.result import CheckResult, ScenarioResult
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.report.console import Console
@@ -123,7 +123,8 @@ def _build_report(conclusion: Conclusion, result: CheckResult) -> Report:
     totals = ", ".join(f"{counts[outcome]} {outcome}" for outcome in LABELS if counts[outcome])
     minutes, seconds = divmod(round(result.elapsed_s), 60)
     condition = describe_condition(result, conclusion.logbook.patches)
-    last = ", ".join(filter(None, [result.target, condition, f"after {minutes} min {seconds} s"]))
+    news = "" if conclusion.logbook.released is None else describe_news(result)
+    last = ", ".join(filter(None, [result.target, news, condition, f"after {minutes} min {seconds} s"]))
     if totals:
         last += f". Scenarios: {totals}"
     if count := sum(not each.is_accepted for each in risks):
@@ -142,7 +143,7 @@ def _build_report(conclusion: Conclusion, result: CheckResult) -> Report:
         *([describe_refusals(result.refused)] if result.refused else []),
         *conclusion.outdated,
     ]
-    report.notes = [*result.notes, *(f"stand-in: {each}" for each in result.stand_ins)]
+    report.notes = [*_describe_versions(result), *result.notes, *(f"stand-in: {each}" for each in result.stand_ins)]
     report.patch = result.patch or None
     rows = [
         (request, dependency, *(seen.get(kind, "-") for kind in _NEEDS))
@@ -164,6 +165,17 @@ def _build_report(conclusion: Conclusion, result: CheckResult) -> Report:
     failures = ((record, each.failure) for record in conclusion.records for each in record.attempt.findings)
     report.data["lost_keys"] = [key._asdict() for pair in failures for key in list_lost_keys(*pair)]
     return report
+
+
+def _describe_versions(result: CheckResult) -> list[str]:
+    """Say which version each scenario began with, if there were several."""
+    if len(result.versions) < 2:
+        return []
+    lines = []
+    for name, images in result.versions.items():
+        kinds = ", ".join(dict.fromkeys(each.kind for each in result.scenarios if each.version == name))
+        lines.append(f"the version {name} ran {', '.join(images)}" + (f"; {kinds} began with it" if kinds else ""))
+    return lines
 
 
 def _list_companions(result: CheckResult) -> list[Companion]:

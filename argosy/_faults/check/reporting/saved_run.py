@@ -83,7 +83,7 @@ def read(path: str) -> SavedRun:
 def _restore(logbook: Logbook) -> None:
     """Add what the file leaves out. Raises LookupError for an unknown scenario or run."""
     numbers = [
-        *(at for each in logbook.decisions for at in (*each.runs, *each.set_aside)),
+        *(at for each in (*logbook.decisions, *logbook.comparisons) for at in (*each.runs, *each.set_aside)),
         *(each.run or 0 for each in logbook.trials),
     ]
     planned = (*logbook.only, *logbook.applicable, *logbook.plan, *(each.planned for each in logbook.runs))

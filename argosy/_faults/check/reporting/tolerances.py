@@ -20,13 +20,24 @@ def describe_condition(result: CheckResult, patches: Sequence[str]) -> str:
         # Acceptances and singletons cannot have caused a failure, but a patch can.
         return f"with {parts[0]}" if parts else ""
     findings = (each for scenario in result.scenarios for each in scenario.findings)
-    if accepted := {name for each in findings if each.is_accepted for name in each.names or [each.id]}:
+    if accepted := {
+        name for each in findings if each.is_accepted and not each.is_known for name in each.names or [each.id]
+    }:
         parts.append(pluralize(len(accepted), "accepted finding"))
     if result.is_strict and result.risks:  # Other checks pass with their risks anyway.
         parts.append(pluralize(len(result.risks), "accepted risk"))
     if any(each.allowance == SINGLETON for scenario in result.scenarios for each in scenario.excused):
         parts.append("the downtime of declared singletons")
     return f"only with {' and '.join(parts)}" if parts else ""
+
+
+def describe_news(result: CheckResult) -> str:
+    """Return what a comparison with the released version has shown, such as `nothing new; 2 known failures`."""
+    known = {
+        name for scenario in result.scenarios for each in scenario.findings if each.is_known for name in each.names
+    }
+    parts = ["nothing new"] if result.verdict == "passed" else []
+    return "; ".join([*parts, *([pluralize(len(known), "known failure")] if known else [])])
 
 
 def describe_excused(excused: Excused) -> Excuse:

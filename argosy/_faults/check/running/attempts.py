@@ -68,6 +68,8 @@ class Attempts:
         self._trouble: str | None = None
         """What is wrong with an application that could not be repaired."""
         self._has_lost_data = False
+        self.repairs = True
+        """Whether a scenario that has left the application broken is followed by a repair."""
         self._acted_s = 0.0
         """When the last action returned."""
 
@@ -243,7 +245,9 @@ class Attempts:
         ]
         # The trouble may be with what a step has added, and new pods of the target would not mend that.
         is_broken = bool(evidence.trouble and (bench.application.list_problems() or not bench.is_quiet(bench.calm_s)))
-        if (harmed or is_broken) and not self._has_lost_data:
+        if not self.repairs:
+            self._trouble = evidence.trouble and f"the application was not healthy: {evidence.trouble}"
+        elif (harmed or is_broken) and not self._has_lost_data:
             await repair(bench, harmed, is_broken=is_broken)
         elif not (evidence.trouble or evidence.stuck):
             bench.observer.calm.begin(max(evidence.ended_s, self._acted_s))

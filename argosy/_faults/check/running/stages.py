@@ -42,7 +42,7 @@ class Runner:
         self._passive = [each for each in stages[0] if each.scenario.is_passive]
         self._main, self._lasting = [each for each in stages[0] if each not in self._passive], stages[1:]
         self._plan = [each for stage in stages for each in stage]
-        self._logbook.plan = [*self._plan, WITHOUT_FAULTS]
+        self._logbook.plan += [*self._plan, WITHOUT_FAULTS]
         self._turns = Turns[Lane]([])
         self._records: list[Record] = []
         self._begun: list[Planned] = []

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from argosy._diagnosis.traffic.scene import Scene
-from argosy._faults.check.logbook import Version
+from argosy._faults.check.logbook import Role, Version
 from argosy._faults.check.running.attempts import Attempts
 from argosy._faults.engine.application.groups import list_behind
 from argosy._faults.engine.bench import Bench
@@ -16,14 +16,16 @@ from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.pods.probe_target import list_entries
 
 
-def add_version(attempts: Attempts, name: str, rendered: Sequence[JsonObject] = ()) -> None:
+def add_version(
+    attempts: Attempts, name: str, rendered: Sequence[JsonObject] = (), role: Role = Role.CHECKED
+) -> None:
     """Enter a cluster's present objects in the logbook, as the version that its next runs are about."""
     bench, versions = attempts.bench, attempts.shared.logbook.versions
     rendered = [each for each in rendered if each["kind"] in (*SCALER_KINDS, *WORKLOAD_KINDS)]
     scene = _build_scene(bench)
     attempts.version = len(versions)
     versions.append(
-        Version(name, bench.settings.namespace, bench.topology, scene, attempts.health_requests, rendered)
+        Version(name, bench.settings.namespace, bench.topology, scene, attempts.health_requests, rendered, role)
     )
 
 

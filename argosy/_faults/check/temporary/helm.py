@@ -5,6 +5,7 @@ import functools
 import json
 import os
 import re
+import shlex
 import shutil
 import sys
 import tarfile
@@ -14,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy._base.errors import UserError
+from argosy._base.files import atomic_file
 from argosy._faults.check.options import Source
 from argosy._faults.check.temporary import patching
 from argosy._faults.manifests import charts, rendering
@@ -145,7 +147,7 @@ class Helm:
         self, chart: Chart, namespace: str, environment: Mapping[str, str] | None = None, apis: Sequence[str] = ()
     ) -> list[Manifest]:
         """Return what an installation or an upgrade creates. With `environment`, Helm may look into that cluster."""
-        flags, plugins = self._post_render()
+        flags, plugins = self.build_patching()
         command = ["helm", "template", *chart.list_arguments(namespace), "--include-crds", *flags]
         command += [f"--kube-version={versions.current().version}.0", *(f"--api-versions={each}" for each in apis)]
         command += ["--dry-run=server"] if environment else []
@@ -163,17 +165,32 @@ class Helm:
         found = patching.read_rendered(f"{location} (rendered)", text)
         return [each for each in found if _is_created(each.obj)]
 
-    def build_command(self, verb: str, chart: Chart, namespace: str) -> list[str]:
-        """Return the command that installs or upgrades a chart."""
-        flags, plugins = self._post_render() if self._patch_files else ([], {})
-        prefix = ["env", *map("=".join, plugins.items())] if plugins else []
-        helm = rendering.find_tool("helm") or "helm"
-        return [*prefix, helm, verb, *chart.list_arguments(namespace), *flags, "--timeout=10m"]
+    def build_command(self, verb: str, chart: Chart, namespace: str, *, is_argo: bool) -> list[str]:
+        """Return the command that installs or upgrades a chart. `is_argo` is whether it has phases or waves."""
+        return [self.prepare_program(is_argo=is_argo), verb, *chart.list_arguments(namespace), "--timeout=10m"]
 
-    def _post_render(self) -> tuple[list[str], dict[str, str]]:
+    def prepare_program(self, *, is_argo: bool) -> str:
+        """Return the path of Helm, or of a program of that name which adds the patches and Argo CD's order."""
+        helm = rendering.find_tool("helm") or "helm"
+        if not (is_argo or self._patch_files):
+            return helm
+        settings = json.dumps({"patches": list(self._patch_files), "is_argo": is_argo})
+        words = [sys.executable, "-P", "-m", f"{__package__}.helm_wrapper", helm, str(self._directory), settings]
+        (directory := self._directory / ("argo" if is_argo else "patched")).mkdir(exist_ok=True)
+        script = f'#!/bin/sh\nexport PATH={shlex.quote(os.environ["PATH"])}\nexec {shlex.join(words)} "$@"\n'
+        atomic_file.write(f"{directory}/helm", script.encode(), 0o700)
+        return str(directory / "helm")
+
+    def build_patching(self) -> tuple[list[str], dict[str, str]]:
         """Return the flags and the variables with which Helm has its output patched, and copied to a file."""
-        patcher = [sys.executable, "-P", "-m", patching.__name__, str(self._seen), *self._patch_files]
-        program, *arguments = patcher if self._patch_files else ["tee", str(self._seen)]
+        if not self._patch_files:
+            return self.build_post_renderer("tee", str(self._seen))
+        return self.build_post_renderer(
+            sys.executable, "-P", "-m", patching.__name__, str(self._seen), *self._patch_files
+        )
+
+    def build_post_renderer(self, program: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
+        """Return the flags and the variables with which Helm passes its output through a program."""
         flags = [f"--post-renderer-args={each}" for each in arguments]
         if self.is_version_3:
             return [f"--post-renderer={program}", *flags], {}

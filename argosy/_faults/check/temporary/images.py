@@ -94,9 +94,18 @@ class GivenImages:
             f"No manifest uses {each}, so the check passes only if a step or an operator runs it" for each in unused
         ]
 
-    def prepare_mounts(self) -> list[JsonObject]:
-        """Write what makes kubelets prefer the images, and return the mounts for the cluster's file."""
-        if not (names := [name for each in self._builds.values() for name in each.names]):
+    @property
+    def names(self) -> list[str]:
+        """Those of all the images."""
+        return [name for each in self._builds.values() for name in each.names]
+
+    def find_id(self, reference: str) -> str | None:
+        """Return the ID of the given build that an image's name stands for, if there is one."""
+        return next((key for key, each in self._builds.items() if each.is_named(reference)), None)
+
+    def prepare_mounts(self, later: GivenImages | None = None) -> list[JsonObject]:
+        """Write what makes kubelets prefer the images, also `later` ones, and return the cluster's mounts."""
+        if not (names := list(dict.fromkeys([*self.names, *(later.names if later else ())]))):
             return []
         (drop_ins := self._directory / "kubelet").mkdir(mode=0o700)
         text = f"[Service]\nEnvironment=KUBELET_EXTRA_ARGS=--given-images={','.join(names)}\n"

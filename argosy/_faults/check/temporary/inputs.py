@@ -7,6 +7,7 @@ import contextlib
 import os
 import re
 import sys
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -15,7 +16,7 @@ from argosy._base.config_file.documents import STANDARD_INPUT, iter_documents, r
 from argosy._base.errors import UserError
 from argosy._base.files.pipes import is_piped
 from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.check.options import Installation, Source
+from argosy._faults.check.options import Installation
 from argosy._sdk.manifests.reading import MAX_MANIFEST_BYTES
 from argosy.deploy.faults.fault import FaultError
 
@@ -35,11 +36,28 @@ class InputCopies:
 
     def copy_installation(self, installation: Installation) -> Installation:
         """Return the installation with copies of its values and of what is piped. Raises FaultError or OSError."""
+        installation = self.copy_pipes(installation)
+        sources = [replace(each, values=list(map(self._copy, each.values))) for each in installation.sources]
+        for path in (each for source in sources for each in source.values):
+            _remember_values(path)
+        return replace(installation, sources=sources, patches=list(map(self._copy, installation.patches)))
+
+    def copy_pipes(self, installation: Installation) -> Installation:
+        """Return the installation with copies of only what is piped. Raises FaultError or OSError."""
+
+        def copy(names: Sequence[str], max_bytes: int = MAX_MANIFEST_BYTES) -> list[str]:
+            return [self._copy(each, max_bytes) if _needs_copy(each) else each for each in names]
+
         return replace(
             installation,
-            sources=list(map(self._copy_source, installation.sources)),
-            patches=list(map(self._copy, installation.patches)),
-            images=[self._copy(each, MAX_IMAGE_BYTES) if _needs_copy(each) else each for each in installation.images],
+            sources=[
+                replace(each, location=copy([each.location])[0], values=copy(each.values))
+                for each in installation.sources
+            ],
+            patches=copy(installation.patches),
+            images=copy(installation.images, MAX_IMAGE_BYTES),
+            released_values=copy(installation.released_values),
+            released_images=copy(installation.released_images, MAX_IMAGE_BYTES),
         )
 
     def restore_names(self, text: str) -> str:
@@ -47,14 +65,9 @@ class InputCopies:
         pattern = "|".join(map(re.escape, self._names))
         return re.sub(pattern, lambda match: self._names[match[0]], text) if self._names else text
 
-    def _copy_source(self, source: Source) -> Source:
-        location = self._copy(source.location) if _needs_copy(source.location) else source.location
-        values = list(map(self._copy, source.values))
-        for each in values:
-            _remember_values(each)
-        return replace(source, location=location, values=values)
-
     def _copy(self, name: str, max_bytes: int = MAX_MANIFEST_BYTES) -> str:
+        if name in self._names:
+            return name
         if name != STANDARD_INPUT and not os.path.exists(name):
             raise FaultError(f"{name}: there is no such file or directory")
         is_stdin = name == STANDARD_INPUT

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import itertools
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
@@ -14,13 +14,13 @@ from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.refusals import blame_refusals
 from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.options import Installation
-from argosy._faults.check.temporary import diagnosis, images, providing, setup
+from argosy._faults.check.temporary import diagnosis, images, providing, setup, upgrading
 from argosy._faults.check.temporary.cluster import ARGOSY, Shape, TemporaryCluster
 from argosy._faults.check.temporary.inputs import InputCopies
 from argosy._faults.check.temporary.installer import Installer, WrongShape
 from argosy._faults.check.temporary.outbound import OutboundAccess
 from argosy._faults.check.temporary.sources import Sources
-from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, group_of, name_object
+from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, Inventory, group_of, name_object
 from argosy._faults.check.temporary.vetting import NoPods as NoPods
 from argosy._faults.check.temporary.vetting import Vetting
 from argosy._faults.engine import machine
@@ -49,6 +49,16 @@ class Order:
     has_steps: bool
     recovery_timeout_s: float
     policy: Policy = field(default_factory=Policy)
+    successor: Installation | None = None
+    """The version to which the installed one is to be upgraded."""
+
+
+@dataclass(frozen=True)
+class _Successor:
+    sources: Sources
+    images: images.GivenImages
+    vetting: Vetting
+    holds: Mapping[str, int]
 
 
 class Installed:
@@ -63,8 +73,11 @@ class Installed:
         """All namespaces that `-f` has installed into, including the one that is checked."""
         self.targets: Sequence[str] = ()
         self.upgrades: Sequence[Sequence[str]] = ()
+        self.helm = ""
+        """The program that a step should run as `helm`, if that is not Helm itself."""
         self.objects: Sequence[JsonObject] = ()
         """The rendered objects of the namespace that is checked."""
+        self.deployer: upgrading.Upgrader | None = None
         self.values: dict[str, str] = {}
         """What the commands of `--setup` have handed over."""
         self.order_for_copy = order
@@ -75,6 +88,7 @@ class Installed:
         self._recording = contextlib.ExitStack()
         self._client: Client | None = None
         self._installer: Installer | None = None
+        self._shared = Path(Layout(cluster.name).shared_volumes_dir)
 
     async def install(self) -> None:
         """Start the cluster, install the application and set it up. Raises UserError, ApiError or NoPods."""
@@ -96,13 +110,20 @@ class Installed:
                 cluster.progress.say(text)
         for each in await asyncio.to_thread(leftovers.remove_leftovers):
             cluster.progress.say(f"Removed the cluster {each}, which a killed run had left")
-        mounts = [*given.prepare_mounts(), *([access.prepare_mount(mounted)] if access else [])]
+        successor = await asyncio.to_thread(self._read_successor, sources, given)
+        later = successor.sources.objects if successor else []
+        mounts = [
+            *given.prepare_mounts(successor.images if successor else None),
+            *([access.prepare_mount(mounted)] if access else []),
+        ]
         for number in itertools.count(1):
-            await cluster.start(shape := Shape.choose(sources.inventory), installation, mounts)
+            await cluster.start(
+                shape := Shape.choose(Inventory([*sources.objects, *later], sources.namespace)), installation, mounts
+            )
             installer = await self._connect(sources, vetting, access, given)
             cluster.progress.say(f"Installing {', '.join(installation.locations)}")
             try:
-                await installer.install(shape, may_restart=number < MAX_STARTS)
+                await installer.install(shape, may_restart=number < MAX_STARTS and not successor)
                 break
             except WrongShape:
                 cluster.progress.say("With a cluster to look into, the chart asks for other nodes or add-ons")
@@ -111,10 +132,47 @@ class Installed:
             finally:
                 self._logbook.stand_ins = [*shape.nodes.describe(), *map(str, installer.provider.provided)]
         await asyncio.to_thread(known_secrets.load_names, cluster.name)
-        given.delete_archives()
-        self._running.callback(lambda: self._logbook.doubts.extend(given.list_doubts()))
         self._take_stock(sources, installer)
+        if successor is None:
+            given.delete_archives()
+            self._running.callback(lambda: self._logbook.doubts.extend(given.list_doubts()))
         await self._set_up(installer, vetting)
+        if successor:
+            await self._prepare_upgrade(upgrading.Side(sources, given, installer), successor)
+
+    def _read_successor(self, old: Sources, old_images: images.GivenImages) -> _Successor | None:
+        """Read the next version, with the patches that steer its upgrade. Raises UserError or NoPods."""
+        if (installation := self._order.successor) is None:
+            return None
+        (directory := self._cluster.directory / "new").mkdir()
+        (patched := directory / "patched").mkdir()
+        plain, given = (
+            Sources(installation, self.namespace, directory),
+            images.GivenImages(installation.images, directory),
+        )
+        known_secrets.learn_objects(plain.objects)
+        patches = list(upgrading.plan_patches(old, plain, old_images, given))
+        sources = (
+            Sources(upgrading.add_patches(installation, patches, directory), self.namespace, patched)
+            if patches
+            else plain
+        )
+        vetting = Vetting(sources, installation, self._order.policy, self._logbook)
+        vetting.vet(sources.parts)
+        return _Successor(sources, given, vetting, upgrading.list_holds(plain, patches))
+
+    async def _prepare_upgrade(self, old: upgrading.Side, new: _Successor) -> None:
+        cluster, client = self._cluster, self._client
+        assert client is not None
+        await old.installer.settling.await_pods()
+        self._logbook.doubts += old.images.list_doubts()
+        # A workload that the change removes is not missing afterwards.
+        staying = [each for each in self.targets if each in new.sources.list_targets(self.namespace)]
+        self.targets = self._order.targets or staying or self.targets
+        installer = Installer(cluster, client, new.sources, new.vetting, self._shared, self._order.recovery_timeout_s)
+        local = await new.images.find_local_images(new.sources.objects)
+        side = upgrading.Side(new.sources, new.images, installer, local)
+        self.deployer = upgrading.Upgrader(cluster, client, old, side, new.holds)
 
     async def _set_up(self, installer: Installer, vetting: Vetting) -> None:
         """Run the commands of `--setup`, and make sure that nothing is lacking then. Raises UserError or NoPods."""
@@ -159,8 +217,7 @@ class Installed:
             except FaultError as error:  # A busy machine's containerd may not respond in time.
                 raise machine.blame_machine(str(error)) if machine.is_overloaded() else error from None
             await stack.enter_async_context(given.watch(client))
-        shared = Path(Layout(cluster.name).shared_volumes_dir)
-        self._installer = Installer(cluster, client, sources, vetting, shared, self._order.recovery_timeout_s)
+        self._installer = Installer(cluster, client, sources, vetting, self._shared, self._order.recovery_timeout_s)
         return self._installer
 
     def _take_stock(self, sources: Sources, installer: Installer) -> None:
@@ -174,8 +231,10 @@ class Installed:
         self.objects = [
             each for each in sources.objects if (meta.namespace(each) or sources.namespace) == self.namespace
         ]
-        charts = (each.chart for each in sources.parts if each.chart)
-        self.upgrades = [sources.helm.build_command("upgrade", each, sources.namespace) for each in charts]
+        charts = [each for each in sources.parts if each.chart]
+        self.upgrades = [sources.build_command("upgrade", each) for each in charts]
+        if charts and (self._installation.patches or any(each.is_argo for each in charts)):
+            self.helm = sources.helm.prepare_program(is_argo=any(each.is_argo for each in charts))
         logbook.not_covered += providing.list_gaps(sources.inventory, provided)
         if others := [
             f"{name}/{name_object(obj)}" for name, obj in sources.list_workloads() if name != self.namespace

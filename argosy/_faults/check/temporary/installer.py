@@ -8,7 +8,7 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._base.tasks import background
-from argosy._faults.check.temporary import hooks
+from argosy._faults.check.temporary import argo, hooks
 from argosy._faults.check.temporary.cluster import Shape, TemporaryCluster
 from argosy._faults.check.temporary.helm import list_hook_events
 from argosy._faults.check.temporary.providing import Provider
@@ -99,20 +99,34 @@ class Installer:
             self.provider.withheld = {each.reference for each in self._vetting.list_lacks()}
             await self.provider.provide(part, Inventory(part.objects, sources.namespace, others))
 
-    async def _install_part(self, part: Part) -> None:
+    async def prepare_upgrade(self) -> None:
+        """Render all parts against a cluster that has an earlier version, and provide their stand-ins."""
+        for index, part in enumerate(self._sources.parts):
+            await self._prepare(part, None)
+            self._vetting.vet(self._sources.parts[index + 1 :])
+        await self.provider.provide_deferred(self.provider.deferred)
+
+    async def deploy(self, part: Part, verb: str, *flags: str) -> None:
+        """Apply a part, or have Helm `install` or `upgrade` it."""
         if not part.chart:
             await self._apply(part.manifests)
             return
-        command = self._sources.helm.build_command("install", part.chart, self._sources.namespace)
-        has_hooks = any(map(hooks.is_held_back, part.objects))
+        await self._cluster.run(
+            f"{verb} {part.chart.source.location}", *self._sources.build_command(verb, part), *flags
+        )
+
+    async def _install_part(self, part: Part) -> None:
+        has_hooks = part.chart and not part.is_argo and any(map(hooks.is_held_back, part.objects))
         async with hooks.hold_hooks(self._client) if has_hooks else contextlib.nullcontext():
-            await self._cluster.run(f"install {part.chart.source.location}", *command)
+            await self.deploy(part, "install")
 
     async def _apply(self, manifests: Sequence[Manifest]) -> None:
         try:
-            await Applier(self._client).apply(
-                sorted(manifests, key=lambda each: each.kind not in KINDS_APPLIED_FIRST)
-            )
+            if argo.is_used(each.obj for each in manifests):
+                await argo.sync(self._client, manifests, self._client.namespace)
+            else:
+                ordered = sorted(manifests, key=lambda each: each.kind not in KINDS_APPLIED_FIRST)
+                await Applier(self._client).apply(ordered, force=True)
         except ApiError as error:
             raise UserError(f"cannot install the manifests: {error.message}") from None
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._faults.check.options import Installation, Source
-from argosy._faults.check.temporary import patching
+from argosy._faults.check.temporary import argo, patching
 from argosy._faults.check.temporary.helm import Chart, Helm, list_hook_events
 from argosy._faults.check.temporary.stand_ins.inventory import (
     BUILTIN_GROUPS,
@@ -43,6 +43,11 @@ class Part:
         """The rendered objects, with their patches."""
         return [each.obj for each in self.manifests]
 
+    @property
+    def is_argo(self) -> bool:
+        """Whether it is applied in Argo CD's phases and waves."""
+        return argo.is_used(self.objects)
+
 
 class Sources:
     """The user's charts and manifests. The constructor blocks, and raises UserError or OSError."""
@@ -55,7 +60,7 @@ class Sources:
         self.namespace = namespace
         """That of the releases, and of the objects that name none."""
         for index, source in enumerate(_assign_values([_locate(each) for each in installation.sources])):
-            if _is_chart(source):
+            if is_chart(source):
                 self._add_chart(self.helm.fetch(source, directory / f"chart-{index}"))
             else:
                 self._add_manifests(rendering.render(Path(source.location)))
@@ -93,6 +98,11 @@ class Sources:
     def inventory(self) -> Inventory:
         """All objects that are known so far, for the search for stand-ins."""
         return Inventory(self.objects, self.namespace)
+
+    def build_command(self, verb: str, part: Part) -> list[str]:
+        """Return the command with which Helm installs or upgrades a part that is a chart."""
+        assert part.chart is not None
+        return self.helm.build_command(verb, part.chart, self.namespace, is_argo=part.is_argo)
 
     def list_additions(self) -> list[Manifest]:
         """Return the patches that are new objects. Raises FaultError for another that has no effect."""
@@ -165,14 +175,14 @@ def _locate(source: Source) -> Source:
     return source
 
 
-def _is_chart(source: Source) -> bool:
+def is_chart(source: Source) -> bool:
     location = source.location
     return not os.path.exists(location) or rendering.is_chart(Path(location)) or location.endswith(".tgz")
 
 
 def _assign_values(sources: Sequence[Source]) -> list[Source]:
     """Give the only chart all values, wherever they stand. Raises FaultError for values without a chart."""
-    charts = list(filter(_is_chart, sources))
+    charts = list(filter(is_chart, sources))
     if len(charts) == 1:
         merged = replace(
             charts[0],

@@ -52,6 +52,9 @@ def describe_harms(evidence: Evidence, harms: Sequence[Harm]) -> list[Failure]:
                 workload=each[0].workload,
             )
         )
+    for harm in take(Kind.FAILED_TEST):
+        text = f"helm test passed before the upgrade, and fails after it: {harm.text}"
+        failures.append(Failure(Symptom.FAILED_TEST, text, is_certain=True, workload=harm.workload))
     failures += _describe_keys(
         evidence, [each.detail for each in take(Kind.LOST_KEY) if isinstance(each.detail, Write)]
     )

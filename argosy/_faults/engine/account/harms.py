@@ -35,6 +35,8 @@ class Kind(StrEnum):
     """A container got SIGKILL at the end of its pod's grace period."""
     UNREADY = "unready"
     FAILED_JOB = "failed-job"
+    FAILED_TEST = "failed-test"
+    """A chart no longer passed its own tests."""
     LOST_DATA = "lost-data"
     STUCK = "stuck"
     """A change did not finish."""
@@ -179,6 +181,8 @@ def _list_results(evidence: Evidence) -> Iterator[Harm]:
         yield Harm(Kind.LOST_KEY, write.done, at_s, write.request.pod, detail=write)
     if evidence.stuck:
         yield Harm(Kind.STUCK, evidence.fault_s, at_s, text=evidence.stuck)
+    for release, text in evidence.failed_tests.items():
+        yield Harm(Kind.FAILED_TEST, at_s, at_s, workload=f"helm/{release}", text=text)
     if lost := find_lost_data(evidence):
         yield Harm(Kind.LOST_DATA, evidence.fault_s, at_s, workload=lost.workload, text=lost.name)
     if evidence.trouble or not evidence.has_recovered:

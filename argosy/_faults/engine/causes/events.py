@@ -17,7 +17,7 @@ def explain_changed_secrets(evidence: Evidence, changed: Mapping[str, Sequence[s
     for name, keys in changed.items():
         if readers := sorted({each.workload for each in new if name in _list_secrets(each.pod)}):
             text = (
-                f"helm upgrade with unchanged inputs gave secret/{name} a new {format_list(keys)}, which only "
+                f"the upgrade gave secret/{name} a new {format_list(keys)}, which only "
                 f"the new pods of {format_list(map(shorten, readers))} have read"
             )
             advice = "Keep a generated value with Helm's `lookup` function, or take it from an existing Secret."

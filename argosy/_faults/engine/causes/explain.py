@@ -51,6 +51,8 @@ def _apply_rules(scene: Scene, evidence: Evidence, failure: Failure) -> Iterable
             return pods.explain_unreadiness(scene, failure)
         case Symptom.FAILED_JOB:
             return [pods.explain_failed_job(failure)]
+        case Symptom.FAILED_TEST:
+            return [pods.explain_failed_test(failure)]
         case Symptom.LOST_DATA:
             return [pods.explain_lost_data(evidence, failure)]
         case Symptom.RESTARTS if evidence.category is not Category.OUTAGE or _is_memory(failure):

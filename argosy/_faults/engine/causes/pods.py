@@ -35,6 +35,12 @@ def explain_failed_job(failure: Failure) -> Cause:
     return Cause("job-fails", failure.workload, f"Kubernetes has given up {failure.workload}", advice)
 
 
+def explain_failed_test(failure: Failure) -> Cause:
+    """Return the cause for a chart whose own tests fail."""
+    advice = "Read the test's log with `helm test --logs`; --keep leaves a temporary cluster running for that."
+    return Cause("helm-test-fails", failure.workload, "the new version does not pass the chart's tests", advice)
+
+
 def explain_lost_data(evidence: Evidence, failure: Failure) -> Cause:
     """Return why a dependency's new pods may lack the data of the old ones."""
     text = f"{shorten(failure.workload)} probably lost its data with its pod, because {evidence.data_at_risk}"

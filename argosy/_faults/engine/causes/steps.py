@@ -51,7 +51,8 @@ def explain_step_jobs(evidence: Evidence, scene: Scene, lost: Sequence[Request])
         if set(failed) <= set(old) and _new_pods_serve(scene, first.name, evidence.fault_s):
             text = (
                 f"{ran}, and from then on the old pods of {shorten(workload)} failed {names} "
-                f"({format_errors(old)}), while the new ones served it"
+                f"for {format_seconds(old[-1].ended_s - old[0].sent_s)} ({format_errors(old)}), "
+                "while the new ones served it"
             )
             advice = (
                 "Keep each migration compatible with the running version: add first, and remove in a later release."
@@ -76,7 +77,7 @@ def explain_stall(evidence: Evidence, scene: Scene, failure: Failure) -> Iterato
 
 def _advise_on_locks(dependency: str) -> str:
     return (
-        f"Do not let the step hold a lock in {dependency or 'the database'} that requests need: use short "
+        f"Do not let a migration hold a lock in {dependency or 'the database'} that requests need: use short "
         "transactions and a lock timeout, and build indexes concurrently."
     )
 

@@ -5,7 +5,7 @@ import re
 import shlex
 import shutil
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy._base.errors import describe_error
@@ -54,6 +54,14 @@ class Steps:
     is_trusted: bool = False
     """Whether a step counts even if it changes no pod."""
 
+    def with_programs(self, directory: str) -> Steps:
+        """Return steps whose commands look for programs in a directory first."""
+
+        def adapt(step: UserStep) -> UserStep:
+            return UserStep(step.text, lambda own: step.run({**own, "PATH": f"{directory}{os.pathsep}{own['PATH']}"}))
+
+        return replace(self, steps=list(map(adapt, self.steps)))
+
 
 def parse_steps(
     steps: Sequence[StepSource | UserCommand], until: StepSource | UserCommand, is_trusted: bool
@@ -97,9 +105,10 @@ def parse_command(source: str | Sequence[str | os.PathLike[str]] | UserCommand, 
     given = GivenValues()
     hidden = given.hide_command(words)
     given.remember()
-    # Later arguments may be secret even if no flag says so.
-    shown = next((index for index, word in enumerate(words) if index and set(word) & set("=@ ")), len(words))
-    text = sanitize_line(shlex.join(hidden[:shown]), 80) + (" …" if shown < len(words) else "")
+    # The text ends before the first argument that may be secret, or that is a script.
+    pairs = enumerate(zip(words, hidden, strict=True))
+    shown = next((at for at, (word, safe) in pairs if at and (word != safe or set(word) & set("@ "))), len(words))
+    text = sanitize_line(shlex.join(hidden[:shown]), 160) + (" …" if shown < len(words) else "")
     return UserCommand(tuple(words), f"`{text}`")
 
 

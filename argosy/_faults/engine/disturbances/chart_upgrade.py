@@ -47,28 +47,33 @@ def list_changed_secrets(before: dict[str, JsonObject], after: dict[str, JsonObj
     return {name: keys for name, keys in changed.items() if keys}
 
 
-async def _read_secrets(change: Change) -> dict[str, JsonObject]:
+async def read_secrets(change: Change) -> dict[str, JsonObject]:
     listed = await change.client.secrets.list(namespace=change.owners.namespace)
     return {meta.name(each): each.get("data") or {} for each in listed.items if each.get("type") != _RELEASE_TYPE}
 
 
+async def restart_stateless(bench: Bench) -> None:
+    """Replace the pods that have nothing to lose, so that they start with what an upgrade has changed."""
+    for workload in bench.topology.stateless:
+        try:
+            rollout = await prepare_rollout(bench, workload)
+        except NotCovered:  # The scenario `rollout` says why.
+            continue
+        await restart_pods(rollout)
+
+
 async def _upgrade(bench: Bench, evidence: Evidence, change: Change, runner: ChangeRunner) -> None:
-    before = await _read_secrets(change)
+    before = await read_secrets(change)
     try:
         async with change.journal.others.expect_changes():
             for words in bench.settings.upgrades:
                 call = functools.partial(runner.run_outside, functools.partial(run_command, words))
                 if problem := await wait_for_step(change, call, 2 * change.timeout_s):
                     raise StepFailed(f"helm upgrade: {problem}")
-        evidence.own = UpgradeFacts(list_changed_secrets(before, await _read_secrets(change)))
+        evidence.own = UpgradeFacts(list_changed_secrets(before, await read_secrets(change)))
         if not await bench.wait_for_rollouts():
             raise await change.explain_stuck("the rollout after the upgrade")
-        for workload in bench.topology.stateless:
-            try:
-                rollout = await prepare_rollout(bench, workload)
-            except NotCovered:  # The scenario `rollout` says why.
-                continue
-            await restart_pods(rollout)
+        await restart_stateless(bench)
     finally:
         change.note_hit(change.before, spared=change.list_untouched(change.before))
 
@@ -103,7 +108,7 @@ CHART_UPGRADE: Final = Disturbance(
         "upgrade",
         "no request may fail in a Helm upgrade with unchanged inputs, or in the next rollout",
         Subject.APPLICATION,
-        order=0,  # It would take back what a user's step has upgraded.
+        order=0,
         action=_run_scenario,
         allowers=changes.ALLOWERS,
         judges=(*changes.JUDGES, _note_secrets),
@@ -111,6 +116,7 @@ CHART_UPGRADE: Final = Disturbance(
         facts=UpgradeFacts,
         explain=_explain,
         is_lasting=lambda _topology, _subject: True,
+        precedes_versions=True,
         trial_with=ROLLOUT,
         has_changed_objects=_read_changed,
     ),

@@ -143,7 +143,6 @@ RESTART: Final = Disturbance(
         allowers=(*outages.ALLOWERS, allow_grace_kills),
         judges=outages.JUDGES,
         outage=Outage("was restarting", replaces_pods=True),
-        awaits_version=True,  # A dependency too may read what a step has changed only at its next start.
         precondition=skip_unused,
         is_lasting=_is_lasting,
     ),

@@ -18,6 +18,7 @@ from argosy._faults.engine.changes.runner import ChangeRunner, StepFailed
 from argosy._faults.engine.disturbance import ALL, Disturbance, Kind, Phase, Scenario, Subject
 from argosy._faults.engine.disturbances.rollout import ROLLOUT
 from argosy._faults.engine.evidence import Category, Evidence
+from argosy._faults.engine.new_lines import watch_logs
 from argosy._faults.engine.under_traffic import prepare_change, run_change
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
@@ -196,6 +197,7 @@ async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     change.timeout_s += bench.settings.recovery_timeout_s  # A migration shows no progress in the pods.
     change.is_followed_by_restart = bool(bench.topology.stateless)
     evidence.subject = bench.changes.steps.steps[change.step].text
+    await bench.lingering.enter_async_context(watch_logs(bench, evidence))
     outcome = await run_change(bench, evidence, _run_users_step, change)
     if outcome.has_failed and (problems := change.list_problems()):
         evidence.stuck = f"the step did not finish: {'; '.join(problems[:3])}; {outcome.problem}"

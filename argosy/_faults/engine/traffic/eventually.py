@@ -48,7 +48,13 @@ class _Followed:
 
     def start(self, pace: Pace, name: str, on_sample: Callable[[Request], None]) -> Flow:
         with contextlib.ExitStack() as stack:
-            readers = [stack.enter_context(contextlib.closing(_Reader(each, pace))) for each in self.reads]
+
+            def note_misread(read: Request) -> None:
+                on_sample(replace(read, name=name, error=f"{read.error} from {read.name}"))
+
+            readers = [
+                stack.enter_context(contextlib.closing(_Reader(each, pace, note_misread))) for each in self.reads
+            ]
 
             def note(key: str, request: Request) -> None:
                 on_sample(request)
@@ -65,7 +71,8 @@ class _Followed:
 class _Reader:
     """Looks for the keys that its ledger names. Its requests are no samples, because they may fail for a while."""
 
-    def __init__(self, read: probed.Probed, pace: Pace) -> None:
+    def __init__(self, read: probed.Probed, pace: Pace, on_misread: Callable[[Request], None]) -> None:
+        self._on_misread = on_misread
         patience_s = pace.timeout_s * (MAX_ASKED / READS_IN_FLIGHT + 1)
         self.ledger = Ledger(str(read), patience_s, compares=not read.request.contains)
         self._has_found = False
@@ -88,6 +95,9 @@ class _Reader:
         if not read.has_failed and not self._has_found:
             self._has_found = True
             self._flow.add_keys([UNWRITTEN_KEY])  # At first, it may have failed only because no route was ready.
+        # Until its job is done, a key may rightly be missing.
+        if self.ledger.is_strict and read.has_failed and self.ledger.was_found(key):
+            self._on_misread(read)
         self.ledger.add_read(key, read)
         self.feed()
 

@@ -45,6 +45,8 @@ class Ledger:
         """A key whose successful response has changed later, so that a success may only mean `pending`."""
         self.is_complete = True
         """Whether the latest audit has all the writes of its period, because none had to make room."""
+        self.is_strict = False
+        """Whether two versions serve, so that a failed look counts even if the next one finds the key."""
         self._compares = compares
         self._dropped_s = -math.inf
         """When the latest write was sent that had to make room."""
@@ -84,6 +86,19 @@ class Ledger:
                 entry.due_s = read.ended_s + min(longest_s, max(MIN_BACKOFF_S, read.ended_s - write.request.ended_s))
             else:
                 entry.due_s = read.ended_s if entry.is_audited and not is_current else None
+
+    def was_found(self, key: str) -> bool:
+        """Return whether an earlier look has found a key."""
+        with self._lock:
+            return key in self._entries and self._entries[key].write.seen_s is not None
+
+    def look_again(self, now_s: float, count: int) -> None:
+        """Look once more for the latest keys that were found, which another pod may then be asked for."""
+        with self._lock:
+            for each in itertools.islice(
+                (one for one in reversed(self._entries.values()) if one.due_s is None), count
+            ):
+                each.due_s = now_s
 
     def take_due(self, now_s: float) -> list[str]:
         """Return the keys to look for now. Those of an audit come first, and then those that have waited longest."""

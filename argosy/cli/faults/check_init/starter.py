@@ -38,6 +38,10 @@ _EXAMPLES: Final[dict[str, Any]] = {
     "requests": ["GET service/NAME/PATH --contains TEXT"],
     "traffic": ["k6 run smoke.js"],
     "headers": {"Authorization": "Bearer ${API_TOKEN}"},
+    "from": "pull-request",
+    "fromChart": "REPOSITORY/NAME",
+    "fromSet": {"image.tag": "${RELEASED_TAG}"},
+    "fromImages": ["released-image.tar"],
     "images": ["image.tar"],
     "provided": ["secret/NAME"],
     "setup": ["./seed.sh"],
@@ -48,6 +52,7 @@ _EXAMPLES: Final[dict[str, Any]] = {
 }
 _FIRST_KEYS: Final = (
     "install",
+    "from",
     "provided",
     "targets",
     "requests",

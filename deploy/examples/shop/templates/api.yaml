@@ -7,9 +7,10 @@ data:
   # The server runs this script for each request to /.
   index.cgi: |
     #!/bin/sh
-    if products=$(wget -q -T 2 -O - http://db/products); then
+    if products=$(wget -q -T 2 -O - http://db/${TABLE:-products}); then
       printf 'Content-Type: text/plain\r\n\r\nShop %s sells %s.\n' "$VERSION" "$products"
     else
+      echo "cannot read the table ${TABLE:-products}" >&2
       printf 'Status: 503 Service Unavailable\r\n\r\nThe database is unavailable.\n'
     fi
   {{- if .Values.orders.enabled }}
@@ -50,6 +51,9 @@ spec:
           command: [sh, -c, "trap 'exit 0' TERM; httpd -f -p 8080 -h /www & wait $!"]
           env:
             - {name: VERSION, value: {{ .Values.version | quote }}}
+            {{- if and .Values.migrations.enabled (ge (int .Values.version) 2) }}
+            - {name: TABLE, value: items}
+            {{- end }}
           ports: [{name: http, containerPort: 8080}]
           readinessProbe:
             httpGet: {path: /healthz, port: http}

@@ -9,10 +9,12 @@ import asyncio
 import contextlib
 import itertools
 import os
+import socket
 import tempfile
 import zlib
 from collections import deque
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 from typing import Final
 
 from argosy._base.tasks import background
@@ -54,20 +56,28 @@ class _Channel:
         self.is_connected = False
         self._path, self._dial = path, dial
         self._grpc = PlainChannel(f"unix:{path}", authority)
-        self._server: asyncio.Server | None = None
+        self._listener: socket.socket | None = None
         self._relays: set[asyncio.Task[None]] = set()
 
     async def call(self, method: str, request: bytes, metadata: Metadata) -> bytes:
-        if self._server is None:
-            self._server = await asyncio.start_unix_server(self._accept, self._path)
+        if self._listener is None:
+            self._listener = listener = socket.create_server(self._path, family=socket.AF_UNIX)
+            listener.setblocking(False)
+            self._relays.add(accepting := background.spawn(self._accept_all(listener), "gRPC relay"))
+            accepting.add_done_callback(lambda _: listener.close())
         return await self._grpc.call(method, request, metadata)
 
     def close(self) -> None:
         self._grpc.close()
-        if self._server is not None:
-            self._server.close()
+        Path(self._path).unlink(missing_ok=True)
         for relay in self._relays:
             relay.cancel()
+
+    async def _accept_all(self, listener: socket.socket) -> None:
+        # An asyncio.Server that is closed just after it has accepted a connection prints a traceback.
+        while True:
+            connection, _ = await asyncio.get_running_loop().sock_accept(listener)
+            self._accept(*await asyncio.open_unix_connection(sock=connection))
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._relays.add(relay := background.spawn(self._relay(reader, writer), "gRPC relay"))

@@ -5,7 +5,7 @@ kind: {{ .kind }}
 metadata: {name: {{ $name }}, annotations: {{ .annotations | default dict | toJson }}}
 spec:
   {{- toYaml .spec | nindent 2 }}
-  selector: {matchLabels: {app: {{ $name }}}}
+  selector: {matchLabels: {{ merge (dict "app" $name) (.selector | default dict) | toJson }}}
   template:
     metadata: {{ merge (dict "labels" (dict "app" $name)) (.podMetadata | default dict) | toJson }}
     spec:

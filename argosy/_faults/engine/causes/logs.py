@@ -1,0 +1,38 @@
+"""Chooses the log lines that first appeared with a failure, by comparing times and counts. It knows no pattern."""
+
+from typing import Final
+
+from argosy._diagnosis.traffic.scene import group, shorten
+from argosy._faults.engine.evidence import Evidence, Failure
+
+EARLY_S: Final = 1.0
+LATE_S: Final = 2.0
+MAX_WORKLOADS: Final = 2
+
+
+def quote_new_lines(evidence: Evidence, failure: Failure) -> list[str]:
+    """Return a clause for each failing workload or dependency that began to log something when the failure began."""
+    failed = [*failure.requests, *(each.request for each in failure.writes)]
+    if not failed:
+        return []
+    first = min(failed, key=lambda each: each.sent_s)
+    failing = {one for each in failed for one in evidence.serving.get(each.name, ())}
+    failing |= set(evidence.workers) if failure.writes else set()
+    used = {one for each in evidence.dependencies if failing & set(each.users) for one in each.workloads}
+    # What a new pod logs once as it starts is not about a failure that went on.
+    least = min(len(failed), max(2, len(failed) // 10))
+    lines = [
+        each
+        for each in evidence.new_lines
+        if each.workload in failing | used
+        and each.count >= least
+        and first.sent_s - EARLY_S <= each.at_s <= first.ended_s + LATE_S
+    ]
+    clauses = []
+    for workload, own in sorted(
+        group(lines, lambda each: each.workload).items(), key=lambda pair: pair[0] not in used
+    ):
+        # A database begins with its error, and a traceback ends with it.
+        quoted = " and ".join(f'"{each}"' for each in dict.fromkeys((own[0].text, own[-1].text)))
+        clauses.append(f"{shorten(workload)} began to log {quoted}")
+    return clauses[:MAX_WORKLOADS]
