@@ -36,6 +36,7 @@ LEAVING_NOTHING = (
     "idle-connections",
     "restart-all",
     "upgrade",
+    "upgrade-from-released",
     "certificate-renewal",
     "cron-job-hangs",
 )

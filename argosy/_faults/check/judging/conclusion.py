@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from argosy._diagnosis.traffic.exits import find_container
 from argosy._diagnosis.traffic.scene import group
 from argosy._faults.check.judging import coverage, patches
 from argosy._faults.check.judging.acceptance import KNOWN, Policy, Spellings
@@ -117,10 +118,12 @@ def _build_scenario(logbook: Logbook, record: Record, policy: Policy) -> Scenari
 def _list_images(version: Version) -> list[str]:
     """Return the images that a version's pods ran, each with its digest."""
     found = set()
-    for pod in (each.pod for each in version.objects.pods):
-        names = {each["name"]: each.get("image", "") for each in meta.spec(pod)["containers"]}
-        for status in (each for each in meta.status(pod).get("containerStatuses") or () if each.get("imageID")):
-            found.add(f"{names[status['name']].partition('@')[0]}@{status['imageID'].rpartition('@')[2]}")
+    for timeline in version.objects.pods:
+        for status in (
+            each for each in meta.status(timeline.pod).get("containerStatuses") or () if each.get("imageID")
+        ):
+            name = find_container(timeline, status["name"]).get("image") or status.get("image", "")
+            found.add(f"{name.partition('@')[0]}@{status['imageID'].rpartition('@')[2]}")
     return sorted(found)
 
 

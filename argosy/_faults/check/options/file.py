@@ -57,9 +57,9 @@ def use_file(typed: Sequence[Given]) -> Iterator[tuple[UsedFile, list[Given]]]:
 
 
 def read_keys(path: str, flags: Sequence[str]) -> list[Given]:
-    """Return the flags for some keys of a file in the working directory. Raises as `use_file` does."""
+    """Return the flags for some keys of a file, whose paths need not exist. Raises as `use_file` does."""
     documents = parse_documents(path, read_text(path))
-    return _Reader(documents[0]).read([BY_FLAG[each] for each in flags])[0] if documents else []
+    return _Reader(documents[0], checks_values=False).read([BY_FLAG[each] for each in flags])[0] if documents else []
 
 
 def _anchor(given: Given) -> Given:
@@ -75,8 +75,8 @@ def _anchor(given: Given) -> Given:
 class _Reader:
     """Collects all problems of one file, so that one run names them all."""
 
-    def __init__(self, document: Document) -> None:
-        self._document = document
+    def __init__(self, document: Document, *, checks_values: bool = True) -> None:
+        self._document, self._checks_values = document, checks_values
         self.report = ValidationReport(document)
 
     def read(self, options: Sequence[Option]) -> tuple[list[Given], list[Acceptance]]:
@@ -163,9 +163,9 @@ class _Reader:
         try:
             # YAML's `|` and `>` end a text with a line break.
             text = variables.expand(option, text.strip(), os.environ)
-            if text:
+            if text and self._checks_values:
                 _check(option, text)
-            elif option.is_list:
+            elif not text and option.is_list:
                 raise ValueError("is empty")
         except (UserError, ValueError) as error:
             self.report.add_error(path, describe_error(error).removeprefix(option.flag).lstrip(": "))

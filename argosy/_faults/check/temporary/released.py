@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from argosy._base.errors import UserError, describe_error
 from argosy._faults.check.options import CheckOptions, Installation, Source
 from argosy._faults.check.options.file import read_keys
 from argosy._faults.check.options.option import FILE_NAME
@@ -96,9 +97,12 @@ class _Revision:
         """Take over the keys that describe the released version, unless flags replace them."""
         assert options.file is not None and options.installation is not None
         typed, new = {each.flag for each in options.file.given}, options.installation
-        with contextlib.chdir(file.parent):
-            old = read_flags(read_keys(file.name, ("--filename", "--setup", "--provided", "--request")))
-            own = parse_installation(old.installation) if old.installation else new
+        try:
+            with contextlib.chdir(file.parent):
+                old = read_flags(read_keys(file.name, ("--filename", "--setup", "--provided", "--request")))
+                own = parse_installation(old.installation) if old.installation else new
+        except (UserError, ValueError) as error:
+            raise FaultError(f"--from: in the released revision, {describe_error(error)}") from None
         setups = [UserCommand(("env", "-C", str(file.parent), *each.words), each.text) for each in own.setups]
         installation = replace(
             new,

@@ -141,9 +141,8 @@ def test_a_store_that_only_a_guessed_request_reaches_is_spared_outside_a_tempora
 
 def test_what_cannot_be_undone_is_planned_last_and_only_selects_by_any_name() -> None:
     topology = learn([pod("deployment/db")], PodFacts(connections=(made(DB_IP),)))
-    assert [list(map(str, each)) for each in plan_stages(topology, 1)[1:]] == [
+    assert [list(map(str, each)) for each in plan_stages(topology, 0)[1:]] == [
         ["upgrade"],
-        ["step:1", "rollout-after-step:deployment/api"],
         ["dependency-restarts:db"],
         ["dependency-moves:db"],
     ]
@@ -163,9 +162,11 @@ def test_what_cannot_be_undone_is_planned_last_and_only_selects_by_any_name() ->
         select("roll")
 
 
-def test_a_database_is_restarted_after_the_steps() -> None:
+def test_all_other_scenarios_run_on_the_version_that_the_steps_make() -> None:
     topology = learn([pod("statefulset/db", volumes=[PVC])], PodFacts(connections=(made(DB_IP),)))
-    assert list(map(str, plan_stages(topology, 1)[-1])) == ["dependency-restarts:db"]
+    *early, rest = [list(map(str, each)) for each in plan_stages(topology, 1)]
+    assert early == [[], ["upgrade"], ["step:1", "rollout-after-step:deployment/api"]]
+    assert {"dependency-refuses:db", "drain", "dependency-restarts:db"} < set(rest)
 
 
 def test_the_worst_node_is_chosen_and_otherwise_one_without_dependencies() -> None:

@@ -5,6 +5,7 @@ from argosy._faults.check.judging.attempts import Attempt, assess
 from argosy._faults.check.logbook import Run
 from argosy._faults.check.planning import SCENARIOS, Planned
 from argosy._faults.engine.disturbances.chart_upgrade import UpgradeFacts
+from argosy._faults.engine.disturbances.release_upgrade import ChangeFacts
 from argosy._faults.engine.evidence import Category, Evidence, PodTimeline, Request
 from argosy._faults.engine.judges.bursts import BurstFacts
 from argosy._faults.engine.needs import CallFacts
@@ -15,6 +16,7 @@ OWN = {
     CallFacts: CallFacts(has_missed=False),
     BurstFacts: BurstFacts(cpu_use=0.0, is_weak=False),
     UpgradeFacts: UpgradeFacts({}),
+    ChangeFacts: ChangeFacts(),
 }
 """The usual facts of the scenarios that have their own."""
 UNDER_TRAFFIC = [

@@ -52,6 +52,12 @@ HARMLESS = {
     "--release": ["shop"],
     "--chart-version": [">=1.2 <2"],
     "--image": ["shop:1", "-odd.tar"],
+    "--from": ["main", "HEAD@{1}", "pull-request"],
+    "--from-chart": ["./chart", "oci://registry.test/shop"],
+    "--from-chart-version": ["1.2.3"],
+    "--from-values": [ODD_FILE],
+    "--from-set": ["image.tag=1"],
+    "--from-image": ["shop:1"],
     "--patch": [ODD_FILE],
     "--setup": ["echo '${HOME}'"],
     "--allow-host": ["10.0.0.0/8", "[::1]:5432"],
@@ -59,6 +65,8 @@ HARMLESS = {
 """Values without secrets, for each option that is replayed and is no switch."""
 WITH_SECRETS = [
     *(("--set", each) for each in ("licence=@", "dbPassword=@", "a=1,db.rootPw=@", "dsn=pg://me:@\0db/x")),
+    ("--from-set", "dbPassword=@"),
+    ("--from-chart", "https://me:@\0charts.test/old.tgz?sig=@"),
     *(("--header", each) for each in ("X-Shop: @", "Authorization: Bearer @", "Cookie: a=@; b=@")),
     *(
         ("--request", f"POST service/api/{each}")
@@ -96,7 +104,7 @@ def run_in_shell(line: str) -> list[str]:
 def draw_flags(rng: random.Random) -> list[str]:
     words, has_sources = [], rng.random() < 0.7
     for flag, option in BY_FLAG.items():
-        is_for_sources = option.heading in ("Temporary cluster", "Chart")
+        is_for_sources = option.heading in ("Temporary cluster", "Chart", "Released version")
         is_needed = flag == ("--filename" if has_sources else "targets")
         is_contradiction = flag == "--allow-host" and "--no-uplink" in words
         is_alone = flag == "--eventually" and not (words and "{key}" in words[-1])

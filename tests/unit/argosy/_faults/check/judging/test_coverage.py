@@ -88,5 +88,5 @@ def test_a_failover_is_not_covered() -> None:
     logbook = load_shop(is_finished=False)
     topology = Topology(components=["deployment/backend"], dependencies=dependencies)
     logbook.versions = [replace(logbook.versions[0], topology=topology)]
-    (line,) = list_gaps(logbook, [])
-    assert "statefulset/db" in line
+    failover, change = list_gaps(logbook, [])
+    assert "statefulset/db" in failover and "earlier version" in change

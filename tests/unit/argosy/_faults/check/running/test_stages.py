@@ -217,16 +217,16 @@ async def test_what_a_lasting_scenario_has_broken_for_good_is_not_repeated() -> 
 @scene(virtual_time)
 async def test_a_new_version_is_made_once_and_alone_and_each_of_its_phases_has_a_verdict() -> None:
     phases = Phase(define("hold")), Phase(define("rollback", makes_version=True))
-    later = define("restart", awaits_version=True)
+    later = define("restart")
     machine = Machine(judge=lambda run: BUSY if run.name in ("release", "rollback-after-release") else None)
     result = await machine.check(3, LONG, define("release", makes_version=True, then=phases), later)
     assert [each.is_alone for each in machine.runs if each.name == "release"] == [True]
-    assert {each.lane for each in machine.runs if each.name != "long"} == {0}
+    assert {each.lane for each in machine.runs} == {0}
     assert [(each.kind, each.outcome, each.version) for each in result.scenarios] == [
-        ("long", "passed", "as installed"),
         ("release", "inconclusive", "as installed"),
         ("hold-after-release", "passed", "after release"),
         ("rollback-after-release", "inconclusive", "after release"),
+        ("long", "passed", "after rollback-after-release"),
         ("restart", "passed", "after rollback-after-release"),
     ]
 

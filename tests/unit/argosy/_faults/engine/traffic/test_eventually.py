@@ -124,9 +124,20 @@ def test_an_audit_knows_if_its_writes_had_to_make_room(
 
 @pytest.mark.parametrize(("status", "is_kept"), [(200, True), (202, False)])
 def test_a_202_does_not_show_that_the_work_is_done(status: int, is_kept: bool) -> None:
-    reader = _Reader(read := Mock(), Pace("test", "default", 1.0, 1.0))
+    reader = _Reader(read := Mock(), Pace("test", "default", 1.0, 1.0), Mock())
     reader.ledger.add_write("7", request(WRITE, 1.0, 0.1))
     reader.ledger.begin_audit(since_s=0.0, now_s=2.0)
     on_sample = read.start_with_keys.call_args.args[2]
     on_sample("7", replace(request(READ, 3.0, 0.1), status=status))
     assert [each.is_kept for each in reader.ledger.list_audited()] == [is_kept]
+
+
+@pytest.mark.parametrize("is_strict", [False, True])
+def test_while_two_versions_serve_a_key_that_was_found_must_stay_readable(is_strict: bool) -> None:
+    misreads = []
+    reader = _Reader(read := Mock(), Pace("test", "default", 1.0, 1.0), misreads.append)
+    reader.ledger.is_strict, on_sample = is_strict, read.start_with_keys.call_args.args[2]
+    reader.ledger.add_write("7", request(WRITE, 1.0, 0.1))
+    for at_s, error in ((2.0, "HTTP 404"), (3.0, ""), (4.0, "HTTP 500")):
+        on_sample("7", request(READ, at_s, 0.1, error))
+    assert [each.error for each in misreads] == ["HTTP 500"] * is_strict
