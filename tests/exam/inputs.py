@@ -45,7 +45,7 @@ def build_files(case: Case) -> dict[str, str]:
             for name, text in files.items()
             if name.startswith("chart/")
         }
-        files["released/values.yaml"], files["values.json"] = files["values.json"], "{}"
+        files["released/values.yaml"], files["values.json"] = files["values.json"], '{"dropsOldFiles": true}'
         files["chart/values.yaml"] = json.dumps(_apply(case, [*case.changes, case.change])[0], indent=1)
     return files
 

@@ -12,3 +12,5 @@ ingress: {}
 workloads: {}
 # NAME: the template of a further object.
 objects: {}
+# Helm 3 cannot roll back to a release with an object that it has kept. Pods that run do not miss the old files.
+dropsOldFiles: false

@@ -33,6 +33,7 @@ def quote_new_lines(evidence: Evidence, failure: Failure) -> list[str]:
         group(lines, lambda each: each.workload).items(), key=lambda pair: pair[0] not in used
     ):
         # A database begins with its error, and a traceback ends with it.
+        own = [each for each in own if any(map(str.isalpha, each.text))] or own
         quoted = " and ".join(f'"{each}"' for each in dict.fromkeys((own[0].text, own[-1].text)))
         clauses.append(f"{shorten(workload)} began to log {quoted}")
     return clauses[:MAX_WORKLOADS]

@@ -141,7 +141,10 @@ def _explain(evidence: Evidence, failure: Failure, usual: list[Cause]) -> list[C
     facts = evidence.read_own(ChangeFacts)
     if facts.rejection and failure.symptom is Symptom.STUCK:
         advice = "Kubernetes cannot change some fields, such as a selector, and a hook that fails ends an upgrade."
-        return [Cause("upgrade-is-rejected", "", facts.rejection, advice), *usual]
+        server = min(
+            (one for each in evidence.serving.values() for one in each), default=min(evidence.targets, default="")
+        )
+        return [Cause("upgrade-is-rejected", server, facts.rejection, advice), *usual]
     own = [*explain_changed_secrets(evidence, facts.secrets), *versions.explain_removed_services(evidence)]
     if failure.writes:
         return list(versions.explain_lost_between(evidence, failure)) or usual

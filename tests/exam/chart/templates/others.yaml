@@ -14,7 +14,7 @@ spec:
 ---
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: {{ include "filesName" . }}, annotations: {helm.sh/resource-policy: keep}}
+metadata: {name: {{ include "filesName" . }}{{ if not .Values.dropsOldFiles }}, annotations: {helm.sh/resource-policy: keep}{{ end }} }
 data: {{ include "filesData" . }}
 {{- end }}
 {{- range .Values.objects }}
