@@ -102,3 +102,16 @@ def test_the_example_chart_is_checked_on_two_clusters_and_judged_again(tmp_path:
     judged = json.loads(subprocess.run(command, cwd=tmp_path, capture_output=True, check=False).stdout)
     outcomes = ([(each["kind"], each["outcome"]) for each in one["scenarios"]] for one in (result, judged))
     assert next(outcomes) == next(outcomes)
+
+
+@pytest.mark.timeout(900)
+def test_the_examples_second_version_breaks_the_first_and_cannot_be_rolled_back(tmp_path: Path) -> None:
+    argosy = [sys.executable, "-m", "argosy.cli"]
+    subprocess.run([*argosy, "examples", ".", "shop"], cwd=tmp_path, check=True, capture_output=True)
+    values = "--values=shop/fixed.yaml", "--values=shop/v2.yaml", "--set=replicas=2"
+    done = check(tmp_path, "-f", "shop", *values, "--from-set=version=1", "--only=upgrade")
+    assert done.returncode == 1, done.stderr + done.stdout
+    result = json.loads(done.stdout)
+    causes = {each["rule"]: each["cause"] for each in result["scenarios"][0]["findings"]}
+    assert "cannot read the table products" in causes["step-breaks-old-pods"], done.stderr
+    assert "rollback-fails" in [each["rule"] for each in result["risks"]], done.stderr
