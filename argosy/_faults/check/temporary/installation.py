@@ -151,6 +151,8 @@ class Installed:
             images.GivenImages(installation.images, directory),
         )
         known_secrets.learn_objects(plain.objects)
+        if plain.is_complete:
+            given.check_uses(plain.objects, has_steps=False)
         patches = list(upgrading.plan_patches(old, plain, old_images, given))
         sources = (
             Sources(upgrading.add_patches(installation, patches, directory), self.namespace, patched)
