@@ -21,6 +21,7 @@ from argosy._faults.check.temporary import patching
 from argosy._faults.manifests import charts, rendering
 from argosy._faults.manifests.fields import dig
 from argosy._kube import versions
+from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import Manifest
 
@@ -181,13 +182,21 @@ class Helm:
         atomic_file.write(f"{directory}/helm", script.encode(), 0o700)
         return str(directory / "helm")
 
-    def build_patching(self) -> tuple[list[str], dict[str, str]]:
-        """Return the flags and the variables with which Helm has its output patched, and copied to a file."""
-        if not self._patch_files:
+    def build_patching(self, withheld: str = "") -> tuple[list[str], dict[str, str]]:
+        """Return the flags and the variables with which Helm has its output patched, and copied to a file.
+
+        Helm does not get back the objects that have the annotation `withheld`.
+        """
+        if not (self._patch_files or withheld):
             return self.build_post_renderer("tee", str(self._seen))
-        return self.build_post_renderer(
-            sys.executable, "-P", "-m", patching.__name__, str(self._seen), *self._patch_files
-        )
+        # Helm drops an empty argument.
+        arguments = str(self._seen), withheld or "-", *self._patch_files
+        return self.build_post_renderer(sys.executable, "-P", "-m", patching.__name__, *arguments)
+
+    def list_withheld(self, annotation: str) -> list[Manifest]:
+        """Return the objects that the last patching has kept from Helm."""
+        found = patching.read_rendered("the chart", self._seen.read_text(encoding="utf-8"))
+        return [each for each in found if annotation in meta.annotations(each.obj)]
 
     def build_post_renderer(self, program: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
         """Return the flags and the variables with which Helm passes its output through a program."""

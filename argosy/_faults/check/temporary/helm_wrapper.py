@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from argosy._base import yaml_io
 from argosy._base.errors import UserError, describe_error
 from argosy._faults.check.temporary import argo, patching
 from argosy._faults.check.temporary.helm import Helm
@@ -53,17 +52,18 @@ def main(program: str, directory: str, settings: str, *words: str) -> None:
     helm = Helm(Path(directory), chosen["patches"])
     if not _is_deployment(words):
         os.execv(program, [program, *words])  # noqa: S606
-    flags, plugins = helm.build_patching()
+    # Helm would take the hooks of Argo CD for objects that it has to own.
+    flags, plugins = helm.build_patching(argo.HOOK if chosen["is_argo"] else "")
     if chosen["is_argo"]:
         command = [program, *words, *flags, "--dry-run=server", "--output=json"]
         done = subprocess.run(command, env=os.environ | plugins, stdout=subprocess.PIPE, check=False)
         if done.returncode:
             sys.exit(done.returncode)
-        manifests = _read_release(release := json.loads(done.stdout))
+        manifests = [*_read_release(release := json.loads(done.stdout)), *helm.list_withheld(argo.HOOK)]
         asyncio.run(_sync(manifests, release["namespace"]))
         # A second rendering could generate other passwords.
         lasting = Path(directory, "synced.yaml")
-        lasting.write_bytes(b"---\n".join(yaml_io.dump(each.obj) for each in manifests if not argo.is_hook(each.obj)))
+        lasting.write_bytes(patching.format_objects(each.obj for each in manifests if not argo.is_hook(each.obj)))
         flags, plugins = helm.build_post_renderer("cat", str(lasting))
         flags.append("--no-hooks")
     os.execve(program, [program, *words, *flags], os.environ | plugins)  # noqa: S606

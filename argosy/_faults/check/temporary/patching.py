@@ -4,7 +4,7 @@ A patch names its object by kind and name, and is merged as kubectl and kustomiz
 """
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -43,6 +43,11 @@ def read_rendered(name: str, text: str) -> Iterator[Manifest]:
             yield from extract_objects(document)
 
 
+def format_objects(objects: Iterable[JsonObject]) -> bytes:
+    """Return objects as Helm reads them."""
+    return b"---\n".join(map(yaml_io.dump, objects))
+
+
 def is_for(patch: Manifest, obj: JsonObject) -> bool:
     """Return whether a patch names an object."""
     namespaces = {meta.namespace(patch.obj), meta.namespace(obj)} - {""}
@@ -75,16 +80,17 @@ def _merge(obj: JsonObject, patch: JsonObject) -> JsonObject:
     return strategic.apply(obj, patch, schema.type)
 
 
-def _post_render(copy: str, files: Sequence[str]) -> None:
+def _post_render(copy: str, withheld: str, files: Sequence[str]) -> None:
+    """Write all patched objects to a file, and print those that lack the annotation `withheld`."""
     patches = read_patches(files)
     found = read_rendered("the chart", sys.stdin.buffer.read().decode())
-    text = b"---\n".join(yaml_io.dump(apply_patches(each.obj, patches)) for each in found)
-    Path(copy).write_bytes(text)
-    sys.stdout.buffer.write(text)
+    objects = [apply_patches(each.obj, patches) for each in found]
+    Path(copy).write_bytes(format_objects(objects))
+    sys.stdout.buffer.write(format_objects(each for each in objects if withheld not in meta.annotations(each)))
 
 
 if __name__ == "__main__":
     try:
-        _post_render(sys.argv[1], sys.argv[2:])
+        _post_render(sys.argv[1], sys.argv[2], sys.argv[3:])
     except UserError as problem:
         sys.exit(str(problem))
