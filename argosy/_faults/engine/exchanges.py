@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Final, NamedTuple
 
 from argosy._diagnosis.pod_facts import PodFacts
-from argosy._diagnosis.traffic.scene import group
+from argosy._diagnosis.traffic.scene import group, is_selected
 from argosy._diagnosis.traffic.timelines import name_workload
 from argosy._faults.engine.application.groups import addresses_of, list_statuses
 from argosy._faults.engine.bench import Bench
@@ -121,12 +121,16 @@ def read_use(facts: PodFacts, addresses: Collection[str]) -> Use:
 def list_addresses(bench: Bench, dependency: Dependency) -> set[str]:
     """Return the addresses at which a dependency was reached without faults, and those that it has now."""
     groups = (bench.observer.find_group(each, dependency.namespace) for each in dependency.workloads)
-    current = (ip for each in groups if each for pod in each.pods for ip in addresses_of(pod))
-    # A Service that was created again has a new address, and so may a name outside the cluster.
-    services = (bench.observer.services.get(f"{dependency.namespace}/{name}") or {} for name in dependency.services)
+    pods = [pod for each in groups if each for pod in each.pods]
+    # A Service that was created again has a new address, and a new version may call another one.
+    services = (
+        each
+        for each in bench.observer.services.list(dependency.namespace)
+        if meta.name(each) in dependency.services or any(is_selected(pod, each) for pod in pods)
+    )
     return {
         *dependency.addresses,
-        *current,
+        *(ip for pod in pods for ip in addresses_of(pod)),
         *(ip for each in services for ip in meta.spec(each).get("clusterIPs") or ()),
     }
 

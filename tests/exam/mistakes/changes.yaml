@@ -126,7 +126,7 @@ change-regenerates-password:
   apps: {go: {}}
 change-renames-service:
   about: A Service gets a new name, while the released pods still call the old one.
-  finds: [service-is-removed]
+  finds: [risk service-is-removed]
   only: *upgrade
   change:
     values:

@@ -21,7 +21,6 @@ from argosy._faults.check.temporary import patching
 from argosy._faults.manifests import charts, rendering
 from argosy._faults.manifests.fields import dig
 from argosy._kube import versions
-from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import Manifest
 
@@ -193,10 +192,9 @@ class Helm:
         arguments = str(self._seen), withheld or "-", *self._patch_files
         return self.build_post_renderer(sys.executable, "-P", "-m", patching.__name__, *arguments)
 
-    def list_withheld(self, annotation: str) -> list[Manifest]:
-        """Return the objects that the last patching has kept from Helm."""
-        found = patching.read_rendered("the chart", self._seen.read_text(encoding="utf-8"))
-        return [each for each in found if annotation in meta.annotations(each.obj)]
+    def list_patched(self) -> list[Manifest]:
+        """Return the objects of the last patching, also those that it has kept from Helm."""
+        return list(patching.read_rendered("the chart", self._seen.read_text(encoding="utf-8")))
 
     def build_post_renderer(self, program: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
         """Return the flags and the variables with which Helm passes its output through a program."""

@@ -16,6 +16,7 @@ from pathlib import Path
 from argosy._base.errors import UserError, describe_error
 from argosy._faults.check.temporary import argo, patching
 from argosy._faults.check.temporary.helm import Helm
+from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.merge_patch import apply_merge_patch
 from argosy._kube.objects.types import JsonObject
@@ -59,11 +60,12 @@ def main(program: str, directory: str, settings: str, *words: str) -> None:
         done = subprocess.run(command, env=os.environ | plugins, stdout=subprocess.PIPE, check=False)
         if done.returncode:
             sys.exit(done.returncode)
-        manifests = [*_read_release(release := json.loads(done.stdout)), *helm.list_withheld(argo.HOOK)]
-        asyncio.run(_sync(manifests, release["namespace"]))
-        # A second rendering could generate other passwords.
+        release, patched = json.loads(done.stdout), helm.list_patched()
+        hooks = [each for each in patched if argo.HOOK in meta.annotations(each.obj)]
+        asyncio.run(_sync([*_read_release(release), *hooks], release["namespace"]))
+        # A second rendering could generate other passwords. Helm 4 takes its tests from this output too.
         lasting = Path(directory, "synced.yaml")
-        lasting.write_bytes(patching.format_objects(each.obj for each in manifests if not argo.is_hook(each.obj)))
+        lasting.write_bytes(patching.format_objects(each.obj for each in patched if each not in hooks))
         flags, plugins = helm.build_post_renderer("cat", str(lasting))
         flags.append("--no-hooks")
     os.execve(program, [program, *words, *flags], os.environ | plugins)  # noqa: S606

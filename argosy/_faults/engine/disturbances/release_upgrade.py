@@ -137,6 +137,12 @@ def _judge_costs(evidence: Evidence) -> Judgement[Failure]:
     return Judgement(risks=list(compare_costs(evidence, facts.costs_before, facts.costs_after)))
 
 
+def _judge_removals(evidence: Evidence) -> Judgement[Failure]:
+    """Warn of a removed Service if the old pods' open connections, which outlive it, have carried every request."""
+    is_harmless = bool(evidence.hit) and not any(each.has_failed for each in evidence.list_sent())
+    return Judgement(risks=list(versions.explain_removed_services(evidence)) if is_harmless else [])
+
+
 def _explain(evidence: Evidence, failure: Failure, usual: list[Cause]) -> list[Cause]:
     facts = evidence.read_own(ChangeFacts)
     if facts.rejection and failure.symptom is Symptom.STUCK:
@@ -173,7 +179,7 @@ RELEASE_UPGRADE: Final = Disturbance(
         shown_as="upgrade",
         goal="no request may fail while the released version is upgraded to the new one",
         action=_upgrade,
-        judges=(*changes.JUDGES, _judge_mixing, _judge_costs),
+        judges=(*changes.JUDGES, _judge_mixing, _judge_costs, _judge_removals),
         then=(Phase(Disturbance(Category.STEP, replace(_SHARED, risk="rollback-fails"))),),
     ),
 )
