@@ -26,17 +26,18 @@ def test_the_exam_has_its_promised_size() -> None:
 
 def test_every_mistake_changes_its_application_and_says_what_must_be_found() -> None:
     for case in MISTAKES:
-        files, correct = inputs.build_files(case), inputs.build_files(replace(case, changes=(), step=()))
+        files, correct = map(inputs.build_files, (case, replace(case, changes=(), step=(), change=None)))
         assert files != correct, case.name
+        assert not case.change or files["released/values.yaml"] != files["chart/values.yaml"], case.name
         assert files.get("next.json") != files["values.json"], case.name
-        assert case.expected, case.name
+        assert case.expected or case.sort is Sort.CORRECTED, case.name
         assert any(each.startswith("--only=") for each in case.flags), case.name
 
 
 def test_every_python_program_still_compiles() -> None:
     for case in CASES.values():
         for name, text in inputs.build_files(case).items():
-            files = json.loads(text)["files"] if name.endswith(".json") else {}
+            files = json.loads(text).get("files", {}) if name.endswith(".json") or text.startswith("{\n") else {}
             for path in (each for each in files if each.endswith(".py")):
                 compile(files[path], f"{case.name}/{path}", "exec")
 

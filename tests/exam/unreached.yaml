@@ -12,7 +12,6 @@ The mistake that aims at it is missed, inconclusive, or given another cause:
   - cause no-node-for-pod
   - cause no-room-to-surge
   - cause unready-under-load
-  - cause upgrade-changes-secret
   - judge readiness.judge_readiness_under_load
 No mistake aims at it yet, or its mistake is explained by a more exact rule:
   - allowance readiness-path
@@ -21,9 +20,12 @@ No mistake aims at it yet, or its mistake is explained by a more exact rule:
   - cause downtime-too-long
   - cause fails-readiness-probe
   - cause job-lost-on-dead-connection
+  - cause needs-more-cpu
+  - cause needs-more-memory
   - cause probe-restarts-container
   - cause sent-to-lost-pods
   - cause slow-pre-stop
+  - cause starts-more-slowly
   - judge without_faults.judge_start
   - symptom stall
   - symptom unready

@@ -166,3 +166,28 @@ change-adds-weakness:
       livenessProbe: {httpGet: {path: /items}, periodSeconds: 1, terminationGracePeriodSeconds: 1}
   corrected: {values: {env: *new-setting}}
   apps: {go: {}}
+change-fails-chart-test:
+  about: The new version drops a path that only the chart's test requests.
+  finds: [helm-test-fails helm/app]
+  only: *upgrade
+  values:
+    objects:
+      smoke: |
+        apiVersion: v1
+        kind: Pod
+        metadata: {name: smoke, annotations: {helm.sh/hook: test}}
+        spec:
+          restartPolicy: Never
+          containers:
+            - name: smoke
+              image: {{ .Values.image }}
+              command: [node, -e, "fetch('http://api:8080/about').then((reply) => process.exit(reply.ok ? 0 : 1))"]
+  replace:
+    server.mjs: {"app.get('/items',": "app.get('/about', (request, response) => response.send('shop'));\napp.get('/items',"}
+  change:
+    replace:
+      server.mjs: {"'/about'": "'/info'"}
+  corrected:
+    replace:
+      server.mjs: {"'/about'": "['/about', '/info']"}
+  apps: {express: {}}

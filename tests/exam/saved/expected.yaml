@@ -83,6 +83,142 @@ certificate-read-once.php:
   verdict: passed
   risks:
   - risk certificate-not-reloaded deployment/web
+change-adds-weakness+corrected.go:
+  grade: passed
+  verdict: passed
+  not passed:
+  - "rollout: known"
+  findings:
+  - exits-while-endpoint deployment/front
+change-adds-weakness.go:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "dependency-refuses: failed"
+  - "rollout: known"
+  findings:
+  - exits-while-endpoint deployment/front
+  - liveness-needs-dependency deployment/front with prices
+change-drops-column+corrected.django:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+change-drops-column.django:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  - "rollback-after-upgrade: at risk"
+  findings:
+  - step-breaks-old-pods deployment/web
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk rollback-fails deployment/web
+change-lacks-migration+corrected.django:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+change-lacks-migration.django:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  - "rollback-after-upgrade: not covered"
+  findings:
+  - new-pods-fail deployment/web
+  risks:
+  - risk one-replica statefulset/postgres
+change-locks-table+corrected.django:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+change-locks-table.django:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  findings:
+  - step-blocks-requests deployment/web
+  risks:
+  - risk one-replica statefulset/postgres
+change-of-cache-entry+corrected.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+change-of-cache-entry.express:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  - "rollback-after-upgrade: at risk"
+  findings:
+  - step-breaks-old-pods deployment/api
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk rollback-fails deployment/api
+change-of-queued-job+corrected.ruby:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+change-of-queued-job.ruby:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  - "rollback-after-upgrade: at risk"
+  findings:
+  - old-workers-lose-new-jobs deployment/worker
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk rollback-fails deployment/web
+change-of-selector+corrected.go:
+  grade: passed
+  verdict: passed
+change-of-selector.go:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  - "rollback-after-upgrade: not covered"
+  findings:
+  - upgrade-is-rejected deployment/front
+change-queries-each-row+corrected.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+change-queries-each-row.express:
+  grade: right cause
+  verdict: passed
+  risks:
+  - risk calls-dependency-more deployment/api
+  - risk one-replica statefulset/postgres
+change-regenerates-password+corrected.go:
+  grade: passed
+  verdict: passed
+change-regenerates-password.go:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  - "rollback-after-upgrade: at risk"
+  findings:
+  - upgrade-changes-secret secret/token
+  risks:
+  - risk rollback-fails secret/token
+change-renames-service+corrected.go:
+  grade: passed
+  verdict: passed
+change-renames-service.go:
+  grade: right cause
+  verdict: passed
+  risks:
+  - risk service-is-removed deployment/front
 chat:
   grade: passed
   verdict: passed
