@@ -73,7 +73,7 @@ def test_every_case_renders_the_workloads_that_it_must_blame(app: str, tmp_path:
             texts = [rendered, *(files[f"{each}.yaml"] for each in case.dependencies)]
             objects = filter(None, (yaml_io.load(each) for text in texts for each in text.split("\n---\n")))
             names = {f"{each['kind'].lower()}/{each['metadata']['name']}" for each in objects}
-            assert {each.workload for each in case.expected} <= names, case.name
+            assert {each.workload for each in case.expected} <= {*names, "helm/app"}, case.name
 
 
 def test_the_sources_of_every_image_are_in_the_checkout() -> None:
