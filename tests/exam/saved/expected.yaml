@@ -115,6 +115,20 @@ change-drops-column.django:
   risks:
   - risk one-replica statefulset/postgres
   - risk rollback-fails deployment/web
+change-fails-chart-test+corrected.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+change-fails-chart-test.express:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "upgrade: failed"
+  findings:
+  - helm-test-fails helm/app
+  risks:
+  - risk one-replica statefulset/postgres
 change-lacks-migration+corrected.django:
   grade: passed
   verdict: passed
@@ -597,8 +611,12 @@ never-reconnects.ruby:
   risks:
   - risk one-replica statefulset/postgres
 new-liveness-needs-database.django:
-  grade: missed
-  verdict: passed
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "dependency-refuses: failed"
+  findings:
+  - liveness-needs-dependency deployment/web with postgres
   risks:
   - risk one-replica statefulset/postgres
 no-prestop+accepted.django:
