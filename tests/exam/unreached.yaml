@@ -26,6 +26,8 @@ No mistake aims at it yet, or its mistake is explained by a more exact rule:
   - cause sent-to-lost-pods
   - cause slow-pre-stop
   - cause starts-more-slowly
+  - cause volume-is-dropped
+  - judge release_upgrade.judge_tests
   - judge without_faults.judge_start
   - symptom stall
   - symptom unready

@@ -116,9 +116,8 @@ async def _prepare(
             if machine.find_trouble(error):
                 raise
             problems = "\n".join(filter(None, [*own.doubts[earlier:], str(error)]))
-            own.doubts[earlier:] = [
-                f"the released version does not work. If it lacks an image, {SUPPLY}:\n{problems}"
-            ]
+            hint = "" if released.installation.images else f". If it lacks an image, {SUPPLY}"
+            own.doubts[earlier:] = [f"the released version does not work{hint}:\n{problems}"]
             raise Ended from None
         assert installed is not None
         installed.stop_recording()

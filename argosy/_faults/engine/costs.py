@@ -17,6 +17,8 @@ from argosy._kube.objects.times import parse_rfc3339
 from argosy._kube.objects.types import JsonObject
 
 WINDOW_S: Final = 4.0
+LATEST_S: Final = 60.0
+"""How long before the window a request may have been sent that is answered in it."""
 CPU: Final = "container_cpu_usage_seconds_total"
 MEMORY: Final = "container_memory_rss"
 PACKETS: Final = "container_network_receive_packets_total"
@@ -33,7 +35,7 @@ async def measure_costs(bench: Bench) -> dict[str, Cost]:
     except ApiError, TimeoutError:
         return {}
     # A command's run stands for an unknown number of requests.
-    sent = [each for each in bench.traffic.list_since(begun_s) if each.sent_s <= ended_s]
+    sent = [each for each in bench.traffic.list_since(begun_s - LATEST_S) if begun_s <= each.ended_s <= ended_s]
     count = 0 if any(each.is_command for each in sent) else len(sent)
     costs = {}
     for workload in {name_workload(each) for each in pods}:

@@ -32,6 +32,12 @@ def list_repositories(chart: Path) -> list[str]:
     return [str(each.get("repository")) for name in _DEPENDENCY_FILES for each in _list_dependencies(chart / name)]
 
 
+def has_same_dependencies(first: Path, second: Path) -> bool:
+    """Return whether two charts ask for the same dependencies, and lock the same versions."""
+    names = *_DEPENDENCY_FILES, "Chart.lock", "requirements.lock"
+    return all(_list_dependencies(first / each) == _list_dependencies(second / each) for each in names)
+
+
 def copy_chart(chart: Path, target: Path) -> None:
     """Copy a chart, so that dependencies can be added to the copy. Raises OSError."""
     shutil.copytree(

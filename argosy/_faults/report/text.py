@@ -35,7 +35,7 @@ def format_text(report: Report) -> str:
             *(f"Not covered: {each}." for each in report.not_covered),
             *(f"Warning: {each}." for each in report.warnings),
             *([f"{report.verdict.upper()}: {report.conclusion}."] if report.conclusion else []),
-            *(f"{doubt_label}: {each}." for each in report.list_doubts()),
+            *(f"{doubt_label}: {each.removesuffix('.')}." for each in report.list_doubts()),
             *report.closing,
         ],
     ]

@@ -49,7 +49,7 @@ class Known:
 
     def covers(self, attempt: Attempt, finding: Finding, key: Key) -> bool:
         """Return whether the new version has failed in the same way, and not clearly more."""
-        is_same = (self.planned, self.key) == (attempt.run.planned, key)
+        is_same = self.planned == attempt.run.planned and self.key.is_like(key)
         return is_same and finding.failure.size <= MAX_GROWTH * max(self.size, MAX_GROWTH)
 
 

@@ -103,6 +103,11 @@ class Attempt:
         return bool(self.findings) and all(each.causes for each in self.findings)
 
     @property
+    def has_broken(self) -> bool:
+        """Whether it has not left the application working."""
+        return not self.evidence or bool(self.evidence.trouble or self.evidence.stuck)
+
+    @property
     def may_be_load(self) -> bool:
         """Whether the work of other clusters could explain why it has not passed."""
         if self.outcome == "failed" and self.evidence:

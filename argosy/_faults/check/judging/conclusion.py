@@ -12,7 +12,7 @@ from argosy._faults.check.judging.keys import Key, join_names
 from argosy._faults.check.judging.known import list_known
 from argosy._faults.check.judging.records import Record, TrialResult, demote, list_records, list_shown
 from argosy._faults.check.judging.risks import drop_reported, find_risks_of_version
-from argosy._faults.check.logbook import Logbook, Version
+from argosy._faults.check.logbook import Logbook, Role, Version
 from argosy._faults.check.planning import WITHOUT_FAULTS
 from argosy._faults.check.result import CheckFinding, CheckResult, CheckRisk, Excused, ScenarioResult
 from argosy._faults.engine.account.allowances import Effect
@@ -47,8 +47,11 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
         every = list_records(logbook, policy.accepts_finding)
     every = list(map(demote, every))
     records = list_shown(every, logbook.only)
+    # An upgrade that is stuck leaves the pods of two versions, whose number and settings are those of neither.
+    is_mixed = any(each.evidence and each.evidence.stuck for each in logbook.runs[:1])
+    is_readable = versions and not (is_mixed and versions[-1].role is Role.UPGRADED)
     found = [
-        *(find_risks_of_version(versions[-1]) if versions else ()),
+        *(find_risks_of_version(versions[-1]) if is_readable else ()),
         *(one for each in every for one in each.attempt.risks),
     ]
     found = list({Key.of_risk(each): each for each in found}.values())

@@ -28,6 +28,12 @@ class Key(NamedTuple):
         """Return the key of a risk."""
         return cls(f"risk {risk.rule}", risk.workload)
 
+    def is_like(self, other: Key) -> bool:
+        """Return whether two runs could give these keys to one weakness."""
+        rules = {self.rule, other.rule}
+        is_early_exit = _EARLY_EXIT in rules and rules <= {_EARLY_EXIT, *_WITH_EARLY_EXIT}
+        return self == other or (is_early_exit and self._replace(rule=other.rule) == other)
+
     def __str__(self) -> str:
         words = (self.rule, self.workload, f"with {self.dependency}" if self.dependency else "")
         return " ".join(filter(None, words))

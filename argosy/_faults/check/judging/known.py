@@ -17,6 +17,8 @@ def list_counterparts(record: Record) -> list[Planned]:
     planned = record.planned
     if not planned.scenario.makes_version:
         return [replace(planned, follows=None)] if record.attempt.findings and record.decision.runs else []
+    if record.attempt.has_broken:  # However old the reason is, this version could not be deployed.
+        return []
     # A change cannot be repeated, but the pods that it replaces may have an old weakness that any rollout shows.
     failures = (each.failure for each in record.attempt.findings)
     brief = [each for each in failures if not (each.is_lasting or each.is_certain)]

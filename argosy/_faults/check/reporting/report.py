@@ -173,7 +173,8 @@ def _describe_versions(result: CheckResult) -> list[str]:
         return []
     lines = []
     for name, images in result.versions.items():
-        kinds = ", ".join(dict.fromkeys(each.kind for each in result.scenarios if each.version == name))
+        own = (each for each in result.scenarios if each.version == name and each.outcome != "not covered")
+        kinds = ", ".join(dict.fromkeys(each.kind for each in own))
         lines.append(f"the version {name} ran {', '.join(images)}" + (f"; {kinds} began with it" if kinds else ""))
     return lines
 

@@ -37,7 +37,7 @@ async def run_change(attempts: Attempts, orders: Orders) -> None:
         logbook.decisions.append(replace(decision, replay=orders.format_replay(plan[0], orders.learnt)))
         attempt = demote(build_record(decision, runs, set(), (), accepts)).attempt
         bench.say(f"  {LABELS[attempt.outcome]}: {attempt.text}")
-        is_broken = not attempt.evidence or bool(attempt.evidence.trouble or attempt.evidence.stuck)
+        is_broken = attempt.has_broken
         if planned is plan[0]:
             await complete_topology(bench)
             add_version(attempts, "after the upgrade", role=Role.UPGRADED)

@@ -81,6 +81,8 @@ class Helm:
         self._directory, self._patch_files = directory, patch_files
         self._seen = directory / "rendered.yaml"
         """What the post-renderer has last passed on."""
+        self.other_hooks: list[JsonObject] = []
+        """The rendered objects that no installation creates, such as tests."""
 
     @functools.cached_property
     def is_version_3(self) -> bool:
@@ -162,7 +164,8 @@ class Helm:
             if not self._seen.exists():
                 raise
             text = self._seen.read_text(encoding="utf-8")
-        found = patching.read_rendered(f"{location} (rendered)", text)
+        found = list(patching.read_rendered(f"{location} (rendered)", text))
+        self.other_hooks += [each.obj for each in found if not _is_created(each.obj)]
         return [each for each in found if _is_created(each.obj)]
 
     def build_command(self, verb: str, chart: Chart, namespace: str, *, is_argo: bool) -> list[str]:

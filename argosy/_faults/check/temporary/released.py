@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,6 +15,7 @@ from argosy._faults.check.options.parsing import parse_installation, parse_traff
 from argosy._faults.check.temporary.revisions import PULL_REQUEST, Repository, find_pull_request_base
 from argosy._faults.check.temporary.sources import is_chart
 from argosy._faults.engine.changes.commands import UserCommand
+from argosy._faults.manifests import charts
 from argosy.deploy.faults.fault import FaultError
 
 
@@ -120,7 +122,16 @@ class _Revision:
     def _locate_all(self, sources: Sequence[Source]) -> Iterator[Source]:
         for each in sources:
             if location := self._locate(each.location):
+                if location != each.location:
+                    self._add_subcharts(Path(each.location).resolve(), Path(location))
                 yield replace(each, location=location, values=list(filter(None, map(self._locate, each.values))))
+
+    def _add_subcharts(self, new: Path, old: Path) -> None:
+        """Copy the subcharts that Git ignores, unless the revision depends on other ones, which Helm then fetches."""
+        if charts.list_missing(old) and charts.has_same_dependencies(old, new):
+            for each in filter(Path.is_file, self.repository.list_ignored(new / "charts")):
+                (copy := old / each.relative_to(new)).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(each, copy)
 
     def _locate(self, name: str) -> str | None:
         """Return the revision's version of a path, or None if the change adds it. What Git does not track stays."""

@@ -65,6 +65,12 @@ class Repository:
         """Return whether Git tracks a file, or something in a directory."""
         return bool(self._run("read the repository", "--literal-pathspecs", "ls-files", "--", str(path)))
 
+    def list_ignored(self, directory: Path) -> list[Path]:
+        """Return the files in a directory that Git ignores."""
+        words = "--literal-pathspecs", "ls-files", "-z", "--others", "--ignored", "--exclude-standard"
+        names = self._run("read the repository", *words, "--", str(directory)).split("\0")
+        return [self.top / each for each in names if each]
+
     def _run(self, purpose: str, *words: str, **variables: str) -> str:
         # Git refuses to work as root in somebody else's repository, and must leave none of root's files there.
         owner = self.top.stat()

@@ -198,7 +198,9 @@ def find_fate(evidence: Evidence, request: Request) -> Fate:
     if not request.has_failed:
         is_stopping = ending_s is not None and not is_late
         is_new = ending_s is None and pod is not None and (pod.created_s or 0.0) >= evidence.fault_s
-        return Fate.RETRIED if is_stopping or is_new else Fate.HARMLESS
+        # A new pod that has answered on this connection is past its start, and may close it like any other.
+        has_served = request.is_reused and request.via is Via.SERVICE
+        return Fate.RETRIED if is_stopping or (is_new and not has_served) else Fate.HARMLESS
     # A terminating pod may rightly say that it is no longer ready.
     if request.name in evidence.health_requests and ending_s is not None and request.outcome is Outcome.SERVER_ERROR:
         return Fate.HARMLESS

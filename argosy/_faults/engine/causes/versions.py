@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
-from argosy._diagnosis.traffic.scene import shorten
+from argosy._diagnosis.traffic.scene import group, shorten
 from argosy._faults.engine.evidence import Cause, Evidence, Failure
-from argosy._kube.objects import meta
+from argosy._kube.objects import meta, storage
 
 
 def explain_removed_services(evidence: Evidence) -> Iterator[Cause]:
@@ -15,6 +15,26 @@ def explain_removed_services(evidence: Evidence) -> Iterator[Cause]:
             for user in dependency.users:
                 text = f"service/{min(names)} was removed while the old pods of {shorten(user)} still called it"
                 yield Cause("service-is-removed", user, text, "Keep the old Service until a later release.")
+
+
+def explain_dropped_volumes(evidence: Evidence) -> Iterator[Cause]:
+    """Yield a cause for each replaced workload that had a PVC which no pod uses any longer."""
+    present = [each for each in evidence.pods if not each.deleted_s]
+    used = {name for each in present for name in storage.pod_pvc_names(each.pod)}
+    for workload, old in group(
+        (each for each in evidence.pods if each.deleted_s), lambda each: each.workload
+    ).items():
+        # An ephemeral volume is meant to end with its pod.
+        volumes = (one for each in old for one in storage.used_volumes(each.pod) if "persistentVolumeClaim" in one)
+        dropped = {each["persistentVolumeClaim"]["claimName"] for each in volumes} - used
+        new = [each for each in present if each.workload == workload and (each.created_s or 0.0) >= evidence.fault_s]
+        # The members that a smaller StatefulSet no longer has rightly leave their volumes.
+        is_smaller = workload.startswith("statefulset/") and len(new) < len(old)
+        if dropped and new and not is_smaller:
+            text = (
+                f"the new pods of {shorten(workload)} no longer mount the PVC {min(dropped)}, so they lack its data"
+            )
+            yield Cause("volume-is-dropped", workload, text, "Keep the PVC and its name, or copy its data first.")
 
 
 def explain_lost_between(evidence: Evidence, failure: Failure) -> Iterator[Cause]:

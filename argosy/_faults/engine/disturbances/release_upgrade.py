@@ -31,6 +31,7 @@ from argosy._kube.objects import meta
 
 POLL_S: Final = 1.0
 ROLLBACK_RECOVERY_S: Final = 12.0
+MAX_REMEASUREMENTS: Final = 3
 REREAD_KEYS: Final = 10
 """How many of the latest keys are read again in each poll, so that each version gets some of the other's."""
 
@@ -45,6 +46,8 @@ class ChangeFacts:
     """The keys that got other values, by the Secret's name."""
     costs_before: Mapping[str, Cost] = field(default_factory=dict)
     costs_after: Mapping[str, Cost] = field(default_factory=dict)
+    untested: Mapping[str, str] = field(default_factory=dict)
+    """Why `helm test` has failed before the upgrade, by release."""
 
 
 async def _end_holds(bench: Bench, holds: Mapping[str, int], since_s: float) -> None:
@@ -103,12 +106,20 @@ async def _deploy(bench: Bench, evidence: Evidence, deployer: Deployer, *, is_ba
 async def _upgrade(bench: Bench, evidence: Evidence) -> None:
     deployer = bench.settings.deployer
     assert deployer is not None
-    passing = [release for release, problem in (await deployer.test()).items() if not problem]
+    tested = await deployer.test()
+    passing = [release for release, problem in tested.items() if not problem]
     before = await measure_costs(bench)
     await _deploy(bench, evidence, deployer, is_back=False)
+    evidence.own = replace(evidence.own, untested={name: text for name, text in tested.items() if text})
     evidence.has_recovered = bool(evidence.stuck) or await bench.recover(bench.calm_s)
     if evidence.has_recovered and not evidence.stuck:
         after = await measure_costs(bench)
+        # New pods fill their caches at first, so only a cost that stays counts.
+        so_far = replace(evidence, targets=bench.topology.targets, dependencies=bench.topology.dependencies)
+        for _ in range(MAX_REMEASUREMENTS):
+            if any(compare_costs(so_far, before, after)):
+                again = await measure_costs(bench)
+                after = {name: each.lower_to(again.get(name, each)) for name, each in after.items()}
         evidence.failed_tests = {name: text for name, text in (await deployer.test(passing)).items() if text}
         evidence.own = replace(evidence.own, costs_before=before, costs_after=after)
 
@@ -138,9 +149,17 @@ def _judge_costs(evidence: Evidence) -> Judgement[Failure]:
 
 
 def _judge_removals(evidence: Evidence) -> Judgement[Failure]:
-    """Warn of a removed Service if the old pods' open connections, which outlive it, have carried every request."""
+    """Warn of what was removed without failing a request. Open connections outlive their Service."""
     is_harmless = bool(evidence.hit) and not any(each.has_failed for each in evidence.list_sent())
-    return Judgement(risks=list(versions.explain_removed_services(evidence)) if is_harmless else [])
+    removed = *versions.explain_removed_services(evidence), *versions.explain_dropped_volumes(evidence)
+    return Judgement(risks=removed if is_harmless else ())
+
+
+def _judge_tests(evidence: Evidence) -> Judgement[Failure]:
+    untested = evidence.read_own(ChangeFacts).untested.items()
+    return Judgement(
+        notes=[f"helm test {name} did not count, as it failed before: {text}" for name, text in untested]
+    )
 
 
 def _explain(evidence: Evidence, failure: Failure, usual: list[Cause]) -> list[Cause]:
@@ -152,8 +171,10 @@ def _explain(evidence: Evidence, failure: Failure, usual: list[Cause]) -> list[C
         )
         return [Cause("upgrade-is-rejected", server, facts.rejection, advice), *usual]
     own = [*explain_changed_secrets(evidence, facts.secrets), *versions.explain_removed_services(evidence)]
+    dropped = list(versions.explain_dropped_volumes(evidence))
     if failure.writes:
-        return list(versions.explain_lost_between(evidence, failure)) or usual
+        return dropped or list(versions.explain_lost_between(evidence, failure)) or usual
+    own += dropped if failure.is_lasting else ()
     # What else the pods have shown follows from these.
     return (own or usual) if failure.requests or evidence.stuck else usual
 
@@ -179,7 +200,7 @@ RELEASE_UPGRADE: Final = Disturbance(
         shown_as="upgrade",
         goal="no request may fail while the released version is upgraded to the new one",
         action=_upgrade,
-        judges=(*changes.JUDGES, _judge_mixing, _judge_costs, _judge_removals),
+        judges=(*changes.JUDGES, _judge_mixing, _judge_costs, _judge_removals, _judge_tests),
         then=(Phase(Disturbance(Category.STEP, replace(_SHARED, risk="rollback-fails"))),),
     ),
 )

@@ -1,7 +1,7 @@
 """Compares what two versions spend on the same requests. Three times as much is a risk."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from typing import Final
 
 from argosy._diagnosis.traffic.scene import shorten
@@ -26,6 +26,11 @@ class Cost:
     """For each request that the check has sent, if their number is known."""
     packets: float | None = None
     """How many it has received for each request, which counts its clients' exchanges in any protocol."""
+
+    def lower_to(self, other: Cost) -> Cost:
+        """Return the less of two measurements of each cost."""
+        pairs = zip(astuple(self), astuple(other), strict=True)
+        return Cost(*(new if old is None or (new is not None and new < old) else old for old, new in pairs))
 
 
 def _has_grown(old: float | None, new: float | None, least: float) -> bool:

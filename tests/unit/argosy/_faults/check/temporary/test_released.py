@@ -89,3 +89,12 @@ def test_a_shallow_clone_fetches_the_base_of_its_pull_request(base: str, monkeyp
     monkeypatch.setenv("GITHUB_EVENT_PATH", "../event.json")
     assert find(Given("--from", "pull-request")).name == base[:7]
     assert find_pull_request_base({"CI_MERGE_REQUEST_DIFF_BASE_SHA": base}) == base
+
+
+@pytest.mark.parametrize(("version", "is_copied"), [("1.0.0", True), ("2.0.0", False)])
+def test_ignored_subcharts_serve_a_revision_with_the_same_dependencies(base, version: str, is_copied: bool) -> None:
+    chart = "dependencies: [{name: db, version: %s}]"
+    commit({"chart/Chart.yaml": chart % "1.0.0", "chart/.gitignore": "charts/*", "chart/charts/db-1.0.0.tgz": ""})
+    Path("chart/Chart.yaml").write_text(chart % version)
+    (source,) = find(Given("--from", "HEAD")).installation.sources
+    assert Path(source.location, "charts/db-1.0.0.tgz").exists() == is_copied
