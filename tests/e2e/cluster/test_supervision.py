@@ -200,7 +200,8 @@ def test_logs(small: Cluster) -> None:
         text=True,
     )
     try:
-        small.eventually(lambda: b"tail" in Path(f"/proc/{following.pid}/cmdline").read_bytes())
+        descriptors = Path(f"/proc/{following.pid}/fd")
+        small.eventually(lambda: any(os.path.realpath(each).endswith("-1.log") for each in descriptors.iterdir()))
         small.kill("scheduler-1")
         assert following.stdout is not None
         assert "kube-scheduler" in following.stdout.readline() + following.stdout.readline()
