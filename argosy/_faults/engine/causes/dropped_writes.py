@@ -109,6 +109,6 @@ def _describe_dropped(evidence: Evidence, writes: Sequence[Write]) -> Cause:
     if workers:
         advice += f" If it does, check that {shorten(workers[0])} keeps a job that has failed."
     if workers and evidence.outage.forgets_connections:  # The request has waited, so either side may have lost it.
-        advice += f" If both are so, {dependency} has sent the job to a dead connection, as with BRPOP; use a queue "
-        advice += "that keeps a job until it is acknowledged."
+        advice += f" If both are so, {dependency} may have sent the job to a dead connection, as with BRPOP; "
+        advice += "use a queue that keeps a job until it is acknowledged."
     return Cause("dropped-on-error", front, text, advice)
