@@ -1,12 +1,14 @@
 """The API reads that `argosy._diagnosis.why.live` needs."""
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from argosy._diagnosis.why.snapshot import LogKey, ObjectLookup
 from argosy._kube.objects import meta, names
 from argosy._kube.objects.types import JsonObject
 
 if TYPE_CHECKING:
+    from prometheus_client.samples import Sample
+
     from argosy._sdk.client import Client
     from argosy._sdk.discovery import ApiResource
 
@@ -15,6 +17,19 @@ TAIL_LINES: Final = 60
 MAX_LOG_BYTES: Final = 256 << 10
 PAGE_SIZE: Final = 500
 OOM_KILLS_METRIC: Final = "container_oom_events_total"
+
+
+async def fetch_container_metrics(client: Client, node: str, wanted: tuple[str, ...], **limit: Any) -> list[Sample]:
+    """Return a node's samples of some of cAdvisor's metrics. `limit` may have the request's `timeout_s`.
+
+    Raises ApiError, or ValueError if they cannot be parsed.
+    """
+    response = await client.request("GET", f"/api/v1/nodes/{node}/proxy/metrics/cadvisor", **limit)
+    response.raise_for_status()
+    from prometheus_client.parser import text_string_to_metric_families
+
+    text = "\n".join(line for line in response.text.splitlines() if line.startswith(wanted))
+    return [sample for family in text_string_to_metric_families(text) for sample in family.samples]
 
 
 class ApiReader:
@@ -74,10 +89,5 @@ class ApiReader:
 
         Raises ValueError if the node's metrics cannot be parsed.
         """
-        response = await self._client.request("GET", f"/api/v1/nodes/{node}/proxy/metrics/cadvisor")
-        response.raise_for_status()
-        from prometheus_client.parser import text_string_to_metric_families
-
-        wanted = "\n".join(line for line in response.text.splitlines() if line.startswith(OOM_KILLS_METRIC))
-        samples = (sample for family in text_string_to_metric_families(wanted) for sample in family.samples)
+        samples = await fetch_container_metrics(self._client, node, (OOM_KILLS_METRIC,))
         return {each.labels["name"]: int(each.value) for each in samples if each.value and each.labels.get("name")}

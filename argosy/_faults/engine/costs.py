@@ -4,9 +4,8 @@ import asyncio
 from collections import Counter
 from typing import Final
 
-from prometheus_client.parser import text_string_to_metric_families
-
 from argosy._diagnosis.traffic.timelines import name_workload
+from argosy._diagnosis.why.readers import fetch_container_metrics
 from argosy._faults.engine.application.groups import list_statuses, node_of
 from argosy._faults.engine.application.observer import NODE_TIMEOUT_S
 from argosy._faults.engine.bench import Bench
@@ -53,13 +52,10 @@ async def measure_costs(bench: Bench) -> dict[str, Cost]:
 async def _read(bench: Bench, pods: list[JsonObject]) -> Counter[tuple[str, str]]:
     """Return the sums of some metrics, by pod and metric."""
     client, sums = bench.application.owners.client, Counter[tuple[str, str]]()
-    paths = [f"/api/v1/nodes/{each}/proxy/metrics/cadvisor" for each in {node_of(pod) for pod in pods} - {""}]
-    for response in await asyncio.gather(*(client.request("GET", each, timeout_s=NODE_TIMEOUT_S) for each in paths)):
-        response.raise_for_status()
-        lines = (each for each in response.body.decode().splitlines() if each.startswith((CPU, MEMORY, PACKETS)))
-        for sample in (
-            each for family in text_string_to_metric_families("\n".join(lines)) for each in family.samples
-        ):
+    nodes, wanted = {node_of(pod) for pod in pods} - {""}, (CPU, MEMORY, PACKETS)
+    reads = (fetch_container_metrics(client, each, wanted, timeout_s=NODE_TIMEOUT_S) for each in nodes)
+    for samples in await asyncio.gather(*reads):
+        for sample in samples:
             # A pod's own cgroup would count its containers twice.
             if sample.labels["namespace"] == bench.settings.namespace and (
                 sample.labels["container"] or sample.name == PACKETS

@@ -11,6 +11,7 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._diagnosis.traffic.scene import group
+from argosy._faults.check.temporary import helm
 from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.errors import ApiError
@@ -23,7 +24,6 @@ from argosy._sdk.rollouts import describe_progress
 HOOK: Final = "argocd.argoproj.io/hook"
 WAVE: Final = "argocd.argoproj.io/sync-wave"
 DELETE_POLICY: Final = "argocd.argoproj.io/hook-delete-policy"
-HELM_HOOK: Final = "helm.sh/hook"
 PHASES: Final = ("PreSync", "Sync", "PostSync")
 WAVE_TIMEOUT_S: Final = 600.0
 POLL_S: Final = 0.3
@@ -44,7 +44,7 @@ def _read(obj: JsonObject, annotation: str) -> set[str]:
 
 def is_hook(obj: JsonObject) -> bool:
     """Return whether an object is a hook of either tool, and so no lasting part of the application."""
-    return bool(_read(obj, HOOK) or _read(obj, HELM_HOOK))
+    return bool(_read(obj, HOOK) or _read(obj, helm.HOOK_ANNOTATION))
 
 
 def is_used(objects: Iterable[JsonObject]) -> bool:
@@ -59,7 +59,7 @@ def plan_waves(manifests: Sequence[Manifest]) -> list[list[Manifest]]:
     placed = []
     for each in manifests:
         phases = _read(each.obj, HOOK) or {"Sync"}
-        if events := _read(each.obj, HELM_HOOK):
+        if events := _read(each.obj, helm.HOOK_ANNOTATION):
             phases = _read(each.obj, HOOK) if has_own_hooks else {_HELM_PHASES.get(one, "") for one in events}
         text = min(_read(each.obj, WAVE) or _read(each.obj, "helm.sh/hook-weight") or {"0"})
         if not text.removeprefix("-").isdecimal():

@@ -106,8 +106,7 @@ class Installed:
         await asyncio.to_thread(vetting.vet, sources.parts)
         given = await asyncio.to_thread(images.GivenImages, copied.images, mounted)
         if sources.is_complete:
-            users = [*sources.objects, *sources.helm.other_hooks]
-            for text in given.check_uses(users, has_steps=self._order.has_steps):
+            for text in given.check_uses(sources.image_users, has_steps=self._order.has_steps):
                 cluster.progress.say(text)
         for each in await asyncio.to_thread(leftovers.remove_leftovers):
             cluster.progress.say(f"Removed the cluster {each}, which a killed run had left")
@@ -153,7 +152,7 @@ class Installed:
         )
         known_secrets.learn_objects(plain.objects)
         if plain.is_complete:
-            given.check_uses([*plain.objects, *plain.helm.other_hooks], has_steps=False)
+            given.check_uses(plain.image_users, has_steps=False)
         patches = list(upgrading.plan_patches(old, plain, old_images, given))
         sources = (
             Sources(upgrading.add_patches(installation, patches, directory), self.namespace, patched)

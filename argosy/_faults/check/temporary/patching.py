@@ -85,8 +85,9 @@ def _post_render(copy: str, withheld: str, files: Sequence[str]) -> None:
     patches = read_patches(files)
     found = read_rendered("the chart", sys.stdin.buffer.read().decode())
     objects = [apply_patches(each.obj, patches) for each in found]
-    Path(copy).write_bytes(format_objects(objects))
-    sys.stdout.buffer.write(format_objects(each for each in objects if withheld not in meta.annotations(each)))
+    Path(copy).write_bytes(text := format_objects(objects))
+    passed = [each for each in objects if withheld not in meta.annotations(each)]
+    sys.stdout.buffer.write(text if len(passed) == len(objects) else format_objects(passed))
 
 
 if __name__ == "__main__":

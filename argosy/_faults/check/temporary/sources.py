@@ -99,6 +99,11 @@ class Sources:
         """All objects that are known so far, for the search for stand-ins."""
         return Inventory(self.objects, self.namespace)
 
+    @property
+    def image_users(self) -> list[JsonObject]:
+        """The objects that may run an image, which include the charts' tests."""
+        return [*self.objects, *self.helm.other_hooks]
+
     def build_command(self, verb: str, part: Part) -> list[str]:
         """Return the command with which Helm installs or upgrades a part that is a chart."""
         assert part.chart is not None

@@ -117,9 +117,10 @@ async def _upgrade(bench: Bench, evidence: Evidence) -> None:
         # New pods fill their caches at first, so only a cost that stays counts.
         so_far = replace(evidence, targets=bench.topology.targets, dependencies=bench.topology.dependencies)
         for _ in range(MAX_REMEASUREMENTS):
-            if any(compare_costs(so_far, before, after)):
-                again = await measure_costs(bench)
-                after = {name: each.lower_to(again.get(name, each)) for name, each in after.items()}
+            if not any(compare_costs(so_far, before, after)):
+                break
+            again = await measure_costs(bench)
+            after = {name: each.lower_to(again.get(name, each)) for name, each in after.items()}
         evidence.failed_tests = {name: text for name, text in (await deployer.test(passing)).items() if text}
         evidence.own = replace(evidence.own, costs_before=before, costs_after=after)
 
