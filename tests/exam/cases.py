@@ -28,7 +28,7 @@ class Sort(StrEnum):
     CHANGE = "change"
     """A mistake that a new version brings, which `--from` tests."""
     CORRECTED = "corrected"
-    """The same change without its mistake."""
+    """The same without its mistake, or a correct application that only looks like one."""
     TOLERATED = "tolerated"
     """A mistake of a rollout, beside an accepted other finding or in a singleton."""
 
@@ -72,7 +72,7 @@ class Variant(Change, kw_only=True):
     change: Change | None = None
     """What makes the new version, if the rest is the released one."""
     corrected: Change | None = None
-    """What makes a new version without the mistake."""
+    """What is applied in place of the mistake, or of its `change`, to make a case that must pass."""
 
 
 class Mistake(Variant, kw_only=True):
@@ -121,8 +121,10 @@ class Case:
     def sort(self) -> Sort:
         if not self.mistake:
             return Sort.CORRECT
+        if not self.expected:
+            return Sort.CORRECTED
         if self.change:
-            return Sort.CHANGE if self.expected else Sort.CORRECTED
+            return Sort.CHANGE
         if "+" in self.mistake:
             return Sort.TOLERATED
         changes = (*self.changes, *self.step)
@@ -220,10 +222,13 @@ def _list_cases() -> Iterator[Case]:
         yield Case(name, None, each.dependencies, each.requests, step=[each.step] if each.step else [])
     for path in sorted(HERE.glob("mistakes/*.yaml")):
         for name, mistake in msgspec.convert(_read(path), dict[str, Mistake]).items():
-            for case in (_combine(name, mistake, app, variant) for app, variant in mistake.apps.items()):
-                yield from (case, *_add_tolerances(case))
-                if corrected := mistake.corrected:
-                    yield replace(case, mistake=f"{name}+corrected", expected=(), change=corrected)
+            for app, variant in mistake.apps.items():
+                yield (case := _combine(name, mistake, app, variant))
+                if case.expected:
+                    yield from _add_tolerances(case)
+                if corrected := variant.corrected or mistake.corrected:
+                    case = replace(case, mistake=f"{name}+corrected", expected=())
+                    yield replace(case, change=corrected) if case.change else replace(case, changes=[corrected])
 
 
 @functools.cache

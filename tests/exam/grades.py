@@ -82,7 +82,7 @@ def format_table(results: Iterable[tuple[Case, Result]]) -> str:
         ("Changes", (Sort.CHANGE,), OF_MISTAKES),
         ("Beside a tolerance", (Sort.TOLERATED,), OF_MISTAKES),
         ("Correct applications", (Sort.CORRECT,), OF_APPLICATIONS),
-        ("Corrected changes", (Sort.CORRECTED,), OF_APPLICATIONS),
+        ("Correct variants", (Sort.CORRECTED,), OF_APPLICATIONS),
     ):
         for wanted in grades:
             own = [each for each in results if each[0].sort in sorts and grade(*each) is wanted]

@@ -24,13 +24,12 @@ def test_the_exam_has_its_promised_size() -> None:
     assert {name for each in CASES.values() for name in inputs.list_images(each)} == RECIPES.keys()
 
 
-def test_every_mistake_changes_its_application_and_says_what_must_be_found() -> None:
+def test_every_mistake_changes_its_application_and_names_its_scenarios() -> None:
     for case in MISTAKES:
         files, correct = map(inputs.build_files, (case, replace(case, changes=(), step=(), change=None)))
-        assert files != correct, case.name
+        assert files != correct or not case.expected, case.name
         assert not case.change or files["released/values.yaml"] != files["chart/values.yaml"], case.name
         assert files.get("next.json") != files["values.json"], case.name
-        assert case.expected or case.sort is Sort.CORRECTED, case.name
         assert any(each.startswith("--only=") for each in case.flags), case.name
 
 
