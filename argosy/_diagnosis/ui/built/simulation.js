@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: 581a6794ff6c2d48429e7a022563679c19b63ccaff82eb2ca3bd2253f0186e7f */
+/* Made by `make page`; do not edit. Sources: 6b039b0d5ce285983d047773ee8cdedf72e868d0336701b642eb699b90544e9f */
 /* Includes uPlot.
 
 The MIT License (MIT)
