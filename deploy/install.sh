@@ -7,7 +7,7 @@
 #   check   the Python packages for the static checks
 #   test    the Python packages for `make test`, and as root the system packages for clusters
 #   unit    the Python packages for all unit tests
-#   all     all Python packages, and as root the system packages for all tests
+#   all     all Python packages, Helm 4 and 3, and as root the system packages for all tests
 set -euo pipefail
 cd "$(dirname "$0")/.."
 purpose=${1:-all}
@@ -73,6 +73,7 @@ case $purpose in
     ;;
   all)
     install_extra dev
+    .venv/bin/python tests/tools/helm.py
     install_system_packages --tests
     ;;
   *)

@@ -4,18 +4,14 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
-from typing import Final
 
 from argosy._diagnosis.traffic import patches, placement
 from argosy._diagnosis.traffic.findings import Cause, Edit, Fix
 from argosy._diagnosis.traffic.samples import Request
 from argosy._diagnosis.traffic.scene import PROXY_LAG_S, SLACK_S, Explained, Scene, format_seconds, group, shorten
 from argosy._diagnosis.traffic.timelines import PodTimeline
-from argosy._kube.objects import conditions, meta
+from argosy._kube.objects import conditions, helm_hooks, meta
 from argosy._kube.objects.intstr import resolve_int_or_percent
-
-HELM_HOOK: Final = "helm.sh/hook"
-_UPGRADE_HOOKS: Final = frozenset({"pre-upgrade", "post-upgrade", "pre-rollback", "post-rollback"})
 
 
 @dataclass(frozen=True)
@@ -94,20 +90,22 @@ def describe_gap(scene: Scene, gap: Gap) -> Cause | None:
 
 def _describe_hook(scene: Scene, gap: Gap) -> Cause | None:
     """Explain a gap by Helm, which deletes a hook's object before it creates the next one."""
-    events = meta.annotations(scene.workloads.get(gap.workload, {})).get(HELM_HOOK, "")
-    if _UPGRADE_HOOKS.isdisjoint(each.strip().lower() for each in events.split(",")):
+    workload = scene.workloads.get(gap.workload, {})
+    if helm_hooks.list_hook_events(workload).isdisjoint(helm_hooks.UPGRADE_EVENTS | helm_hooks.ROLLBACK_EVENTS):
         return None
     owner = meta.controller_of(gap.last.pod)
     later = (each for each in scene.pods_of(gap.workload) if (each.created_s or 0.0) >= gap.begun_s - SLACK_S)
     if owner and any(meta.controller_of(each.pod) == owner for each in later):
         return None  # Only its pods were deleted.
+    annotation = helm_hooks.ANNOTATION
+    events = meta.annotations(workload)[annotation]
     text = (
-        f"{gap.workload} is a Helm hook ({HELM_HOOK}: {events}), which Helm deletes and creates again instead of "
+        f"{gap.workload} is a Helm hook ({annotation}: {events}), which Helm deletes and creates again instead of "
         f"updating it: all its pods were deleted, and {gap}"
     )
     advice = (
-        f"Remove its {HELM_HOOK} annotations. The next upgrade must then adopt the existing object, for example with "
-        "`--take-ownership`. If it has to start after a Job, make only that Job a hook."
+        f"Remove its {annotation} annotations. The next upgrade must then adopt the existing object, for example "
+        "with `--take-ownership`. If it has to start after a Job, make only that Job a hook."
     )
     return Cause("workload-is-hook", gap.workload, text, advice)
 

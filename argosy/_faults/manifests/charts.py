@@ -1,7 +1,9 @@
 """Prepares a Helm chart whose dependencies were never downloaded, since `helm template` rejects such a chart."""
 
+import contextlib
 import re
 import shutil
+import tarfile
 from pathlib import Path
 from typing import Final
 
@@ -18,13 +20,22 @@ _NOT_COPIED: Final = shutil.ignore_patterns(".git", ".venv", "venv", "vendor", "
 def list_missing(chart: Path) -> dict[str, Path | None]:
     """Return each dependency that the chart's `charts` directory lacks, with its directory if it is a local one."""
     present = {read_mapping(file).get("name") for file in chart.glob(f"charts/*/{CHART_FILE}")}
-    present |= {re.sub(r"(-v?\d+\.\d.*)?\.tgz", "", file.name) for file in chart.glob("charts/*.tgz")}
+    present |= set(map(_name_archive, chart.glob("charts/*.tgz")))
     missing = {}
     for each in (each for name in _DEPENDENCY_FILES for each in _list_dependencies(chart / name)):
         if each.get("name") not in present:
             local = chart / str(each.get("repository")).removeprefix("file://")
             missing[str(each.get("name"))] = local if (local / CHART_FILE).is_file() else None
     return missing
+
+
+def _name_archive(file: Path) -> str:
+    """Return the name of a packaged chart. Helm goes by its contents, whatever the file is called."""
+    with contextlib.suppress(tarfile.TarError, EOFError, OSError), tarfile.open(file) as archive:
+        for member in archive:
+            if member.name.partition("/")[2] == CHART_FILE and (opened := archive.extractfile(member)):
+                return str(_parse_mapping(opened.read()).get("name"))
+    return re.sub(r"(-v?\d+\.\d.*)?\.tgz", "", file.name)  # Helm will say what is wrong with it.
 
 
 def list_repositories(chart: Path) -> list[str]:
@@ -79,7 +90,14 @@ def read_list(file: Path, key: str) -> list[JsonObject]:
 def read_mapping(file: Path) -> JsonObject:
     """Return the mapping in a YAML file, which is empty if the file cannot be read."""
     try:
-        data = yaml_io.load(decode_for_search(file.read_bytes()))
-    except yaml_io.YamlError, OSError:
+        return _parse_mapping(file.read_bytes())
+    except OSError:
         return {}  # Helm or kustomize reports it, unless the file is optional.
+
+
+def _parse_mapping(text: bytes) -> JsonObject:
+    try:
+        data = yaml_io.load(decode_for_search(text))
+    except yaml_io.YamlError:
+        return {}
     return data if isinstance(data, dict) else {}

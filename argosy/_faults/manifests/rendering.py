@@ -17,7 +17,7 @@ from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.errors import SetupError
 from argosy._faults.manifests import charts, kustomizations
 from argosy._kube import versions
-from argosy._kube.objects import meta
+from argosy._kube.objects.helm_hooks import INSTALL_EVENTS, list_hook_events
 from argosy._sdk.manifests import reading
 from argosy._sdk.manifests.reading import Manifest
 
@@ -46,7 +46,7 @@ def render(path: Path, helm_flags: Sequence[str] = (), cwd: Path | None = None) 
         return reading.read([str(path)])
     flags = ["--include-crds", "--namespace=default", f"--kube-version={versions.current().version}.0", *helm_flags]
     rendered = _render_chart(path, flags, cwd)
-    return [item for item in rendered if "install" in meta.annotations(item.obj).get("helm.sh/hook", "install")]
+    return [item for item in rendered if not (events := list_hook_events(item.obj)) or events & INSTALL_EVENTS]
 
 
 def _render_kustomization(path: Path) -> list[Manifest]:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from types import CodeType, FunctionType
 from typing import Final
 
-from argosy._kube.objects import meta, times
+from argosy._kube.objects import helm_hooks, meta, times
 from argosy._kube.objects.types import JsonObject
 
 _DAEMON_SET: Final = "daemonsets?|ds"
@@ -44,7 +44,7 @@ class PodWait:
         return (
             meta.name(obj).startswith(tuple(name[:_NAME_PREFIX_CHARS] for name in self.names) or "")
             and times.parse_rfc3339(obj["metadata"]["creationTimestamp"]) >= int(self.since_s)
-            and ("helm.sh/hook" in meta.annotations(obj) or not self.only_hooks)
+            and (helm_hooks.ANNOTATION in meta.annotations(obj) or not self.only_hooks)
         )
 
 

@@ -11,14 +11,15 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.spec.cluster import list_clusters
+from tests.tools import helm
 
 FILES = Path(__file__).with_name("production")
 
 
-def check(directory: Path, *words: str) -> subprocess.CompletedProcess[str]:
+def check(directory: Path, *words: str, program: str = "helm") -> subprocess.CompletedProcess[str]:
     shutil.copytree(FILES, directory, dirs_exist_ok=True)
     command = [sys.executable, "-m", "argosy.cli", "check", "--no-uplink", "-o", "json", *words]
-    environment = os.environ | {"PATH": f"{os.environ['PATH']}:{Path(sys.executable).parent}"}
+    environment = os.environ | {"PATH": f"{helm.find_directory(program)}:{os.environ['PATH']}:{helm.PROGRAMS_DIR}"}
     return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
 
 
@@ -41,6 +42,16 @@ def test_a_production_chart_is_installed_patched_and_logged_into(tmp_path: Path)
     }
     assert "prometheusrule/web, servicemonitor/web: no controller acts on them" in result["not_covered"]
     assert "no-pdb" not in [each["rule"] for each in result["risks"]]
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("program", helm.VERSIONS)
+def test_an_unusual_chart_that_helm_installs_is_checked(tmp_path: Path, program: str) -> None:
+    words = "--request=GET service/web/index.html", "--only=pod-kill", "--jobs=1"
+    done = check(tmp_path, "-f", "unusual", *words, program=program)
+    assert done.returncode == 0, done.stderr + done.stdout
+    (stand_in,) = json.loads(done.stdout)["stand_ins"]
+    assert stand_in.startswith("CustomResourceDefinition kafkatopics.kafka.strimzi.io")
 
 
 @pytest.mark.timeout(900)

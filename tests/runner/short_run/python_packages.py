@@ -1,6 +1,6 @@
 """Builds a virtual environment with only the Python packages that `make test` installs.
 
-Unlike an import hook, that also holds for subprocesses, for the packages' metadata and for their programs, such as
+Unlike an import hook, that also holds for subprocesses, for the packages' metadata and for programs, such as
 Helm. The files are hard links to those of the running environment, so nothing is installed or compiled.
 """
 

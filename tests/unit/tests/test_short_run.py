@@ -59,7 +59,7 @@ def test_a_hidden_program_cannot_be_run_by_a_child(tmp_path: Path, way: str, exp
 def test_the_packages_are_those_of_the_test_extra_and_what_they_need() -> None:
     names = {each.name for each in python_packages.find_distributions(python_packages.SHORT_RUN_REQUIREMENTS)}
     assert {"argosy", "hypothesis", "mypy", "pysyncobj", "pluggy"} <= names
-    assert not {"moto", "botocore", "kopf", "helm-binary"} & names
+    assert not {"moto", "botocore", "kopf", "py-rattler"} & names
 
 
 def test_an_environment_and_its_scripts_lack_the_other_packages() -> None:

@@ -20,6 +20,7 @@ from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.engine.evidence import Evidence
 from argosy._faults.report.replay import redact_command
+from argosy._kube.objects import helm_hooks
 from argosy._kube.objects.types import JsonObject
 from argosy._kube.versions.releases import RELEASE
 from argosy.deploy.lifecycle.known_secrets import redact_output, redact_value
@@ -34,7 +35,6 @@ _VOCABULARY: Final = ("kind", "outcome", "protocol", "failed_probe")
 """The fields whose words are Argosy's own. A password that happens to be one of them must not change them."""
 _UNREAD: Final = ("managedFields", "annotations", "images")
 """The fields of objects that no rule reads. They are large, or may hold what the user would not share."""
-_HELM_HOOK: Final = "helm.sh/hook"
 """The only annotation that a rule reads."""
 
 
@@ -145,6 +145,6 @@ def _trim(value: Any) -> Any:
         return value
     unread = (*_UNREAD, "command", "args") if "image" in value else _UNREAD  # A hook's command stays.
     trimmed = {key: _trim(each) for key, each in value.items() if key not in unread}
-    if isinstance(annotations := value.get("annotations"), dict) and _HELM_HOOK in annotations:
-        trimmed["annotations"] = {_HELM_HOOK: annotations[_HELM_HOOK]}
+    if isinstance(annotations := value.get("annotations"), dict) and helm_hooks.ANNOTATION in annotations:
+        trimmed["annotations"] = {helm_hooks.ANNOTATION: annotations[helm_hooks.ANNOTATION]}
     return trimmed

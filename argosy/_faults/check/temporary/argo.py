@@ -11,10 +11,10 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._diagnosis.traffic.scene import group
-from argosy._faults.check.temporary import helm
 from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.helm_hooks import list_hook_events
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
 from argosy._sdk.manifests.applying import Applier
@@ -44,7 +44,7 @@ def _read(obj: JsonObject, annotation: str) -> set[str]:
 
 def is_hook(obj: JsonObject) -> bool:
     """Return whether an object is a hook of either tool, and so no lasting part of the application."""
-    return bool(_read(obj, HOOK) or _read(obj, helm.HOOK_ANNOTATION))
+    return bool(_read(obj, HOOK) or list_hook_events(obj))
 
 
 def is_used(objects: Iterable[JsonObject]) -> bool:
@@ -59,7 +59,7 @@ def plan_waves(manifests: Sequence[Manifest]) -> list[list[Manifest]]:
     placed = []
     for each in manifests:
         phases = _read(each.obj, HOOK) or {"Sync"}
-        if events := _read(each.obj, helm.HOOK_ANNOTATION):
+        if events := list_hook_events(each.obj):
             phases = _read(each.obj, HOOK) if has_own_hooks else {_HELM_PHASES.get(one, "") for one in events}
         text = min(_read(each.obj, WAVE) or _read(each.obj, "helm.sh/hook-weight") or {"0"})
         if not text.removeprefix("-").isdecimal():

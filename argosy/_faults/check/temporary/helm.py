@@ -12,19 +12,23 @@ import tarfile
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy._base.errors import UserError
 from argosy._base.files import atomic_file
 from argosy._faults.check.options import Source
 from argosy._faults.check.temporary import patching
 from argosy._faults.manifests import charts, rendering
-from argosy._faults.manifests.fields import dig
 from argosy._kube import versions
+from argosy._kube.objects import helm_hooks
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import Manifest
 
-HOOK_ANNOTATION: Final = "helm.sh/hook"
+MIN_VERSION: Final = (3, 9)
+"""The first whose post-renderers take arguments."""
+LOOKUP_VERSION: Final = (3, 13)
+"""The first whose dry runs may look into a cluster."""
+MAX_RELEASE_LENGTH: Final = 53
 _READS_CLUSTER: Final = re.compile(rb"lookup|\.Capabilities")
 _ASKS_CLUSTER: Final = re.compile(rb"\blookup\s|\.APIVersions\b")
 _KIND: Final = re.compile(rb"(?<!\w)kind\"?: *[\"']?(\w+)")
@@ -68,10 +72,12 @@ class Chart:
         return [self.release, self.path, f"--namespace={namespace}", *values, *settings]
 
 
-def list_hook_events(obj: JsonObject) -> set[str]:
-    """Return when Helm runs an object as a hook, such as `post-install`."""
-    events = dig(obj, "metadata", "annotations", HOOK_ANNOTATION, default="").split(",")
-    return {each.strip().lower() for each in events} - {""}
+class Rendered(NamedTuple):
+    """The objects of a chart."""
+
+    crds: list[Manifest]
+    """Those of `crds/`. An installation creates them before it renders the templates, and an upgrade never does."""
+    templates: list[Manifest]
 
 
 class Helm:
@@ -85,12 +91,27 @@ class Helm:
         """The rendered objects that no installation creates, such as tests."""
 
     @functools.cached_property
+    def version(self) -> tuple[int, int]:
+        """Helm's major and minor version."""
+        text = rendering.run_tool(["helm", "version", "--short"], "install a chart", None).strip()
+        found = re.search(r"(\d+)\.(\d+)", text)
+        if not found or (version := (int(found[1]), int(found[2]))) < MIN_VERSION:
+            raise UserError(f"a chart needs Helm {_format(MIN_VERSION)} or later, but this is {text}; upgrade it")
+        return version
+
+    @property
     def is_version_3(self) -> bool:
         """Whether it is Helm 3, whose post-renderers are programs and do not get hooks."""
-        return rendering.run_tool(["helm", "version", "--short"], "install a chart", None).startswith("v3")
+        return self.version[0] == 3
+
+    @property
+    def dry_run_flag(self) -> str:
+        """The flag for a dry run that is as close to an installation as this version allows."""
+        return "--dry-run=server" if self.version >= LOOKUP_VERSION else "--dry-run"
 
     def fetch(self, source: Source, directory: Path) -> Chart:
         """Return a chart, which is downloaded or completed in `directory` if that is necessary."""
+        self.version  # noqa: B018  # An old version should be the first thing that a user learns of.
         path = Path(source.location).absolute()
         if not os.path.exists(source.location):
             directory.mkdir()
@@ -101,8 +122,10 @@ class Helm:
         elif path.is_dir() and charts.list_missing(path):
             path = self._complete(path.resolve(), directory)
         described = rendering.run_tool(["helm", "show", "chart", str(path)], f"read {source.location}", None)
-        name = next(line for line in described.splitlines() if line.startswith("name: ")).split()[1]
-        return Chart(source, str(path), source.release or name.strip("\"'").lower())
+        name = next(line for line in described.splitlines() if line.startswith("name: ")).removeprefix("name: ")
+        # A chart may have a name that no release can have, such as `my_chart`.
+        release = re.sub(r"[^a-z0-9.-]+", "-", name.lower()).strip(".-")[:MAX_RELEASE_LENGTH].rstrip(".-")
+        return Chart(source, str(path), source.release or release)
 
     def _complete(self, chart: Path, root: Path, depth: int = 0) -> Path:
         """Copy a chart below `root` and fetch its dependencies there.
@@ -145,26 +168,60 @@ class Helm:
                 run(["helm", "repo", "add", known[address], address])
         return environment
 
-    def render(
-        self, chart: Chart, namespace: str, environment: Mapping[str, str] | None = None, apis: Sequence[str] = ()
+    def render(self, chart: Chart, namespace: str) -> Rendered:
+        """Return what an installation or an upgrade creates, as far as that is known without a cluster."""
+        everything = self._read(chart, self._run_template(chart, namespace, ["--include-crds"]))
+        if not any(each.kind == "CustomResourceDefinition" for each in everything):
+            return Rendered([], everything)
+        # Nothing marks the objects of `crds/`, which come first. Their files may have any comments.
+        templates = self._read(chart, self._run_template(chart, namespace, []))
+        return Rendered(everything[: len(everything) - len(templates)], templates)
+
+    def list_all_crds(self, chart: Chart) -> list[Manifest]:
+        """Return the objects of `crds/` without rendering, and so also those of the subcharts that are disabled."""
+        command = ["helm", "show", "crds", chart.path]
+        return self._read(chart, rendering.run_tool(command, f"read {chart.source.location}", None))
+
+    def render_with_cluster(
+        self, chart: Chart, namespace: str, environment: Mapping[str, str], apis: Sequence[str]
     ) -> list[Manifest]:
-        """Return what an installation or an upgrade creates. With `environment`, Helm may look into that cluster."""
-        flags, plugins = self.build_patching()
-        command = ["helm", "template", *chart.list_arguments(namespace), "--include-crds", *flags]
-        command += [f"--kube-version={versions.current().version}.0", *(f"--api-versions={each}" for each in apis)]
-        command += ["--dry-run=server"] if environment else []
-        self._seen.unlink(missing_ok=True)
-        location = chart.source.location
+        """Return what the templates create, if they may look into the cluster of `environment`, which has `apis`."""
+        flags = [*(f"--api-versions={each}" for each in apis), self.dry_run_flag]
         try:
-            text = rendering.run_tool(
-                command, f"render {location}", None, environment={**(environment or {}), **plugins}
-            )
-        except UserError:
-            # With a cluster, Helm 4 goes on to look up the kinds, some of which have yet to get their stand-ins.
+            return self._read(chart, self._run_template(chart, namespace, flags, environment))
+        except UserError as error:
+            if self.version < LOOKUP_VERSION:
+                hint = f"If the chart uses `lookup`, upgrade to Helm {_format(LOOKUP_VERSION)} or later."
+                raise UserError(f"{error}\n{hint}") from None
+            if self.is_version_3:
+                raise
+            # Helm 4 goes on to look up the kinds, some of which have yet to get their stand-ins. It then prints
+            # nothing, but its post-renderer has had the objects.
+            self._seen.unlink(missing_ok=True)
+            with contextlib.suppress(UserError):
+                self._run_template(chart, namespace, flags, environment, is_captured=True)
             if not self._seen.exists():
                 raise
-            text = self._seen.read_text(encoding="utf-8")
-        found = list(patching.read_rendered(f"{location} (rendered)", text))
+        return self._read(chart, self._seen.read_text(encoding="utf-8"))
+
+    def _run_template(
+        self,
+        chart: Chart,
+        namespace: str,
+        flags: Sequence[str],
+        environment: Mapping[str, str] | None = None,
+        *,
+        is_captured: bool = False,
+    ) -> str:
+        # With a post-renderer, Helm 4 reads the objects with another parser, which is stricter.
+        patching_flags, plugins = self.build_patching() if self._patch_files or is_captured else ([], {})
+        command = ["helm", "template", *chart.list_arguments(namespace), *flags, *patching_flags]
+        command.append(f"--kube-version={versions.current().version}.0")
+        variables = {**(environment or {}), **plugins}
+        return rendering.run_tool(command, f"render {chart.source.location}", None, environment=variables)
+
+    def _read(self, chart: Chart, text: str) -> list[Manifest]:
+        found = list(patching.read_rendered(f"{chart.source.location} (rendered)", text))
         self.other_hooks += [each.obj for each in found if not _is_created(each.obj)]
         return [each for each in found if _is_created(each.obj)]
 
@@ -189,8 +246,6 @@ class Helm:
 
         Helm does not get back the objects that have the annotation `withheld`.
         """
-        if not (self._patch_files or withheld):
-            return self.build_post_renderer("tee", str(self._seen))
         # Helm drops an empty argument.
         arguments = str(self._seen), withheld or "-", *self._patch_files
         return self.build_post_renderer(sys.executable, "-P", "-m", patching.__name__, *arguments)
@@ -212,5 +267,9 @@ class Helm:
 
 
 def _is_created(obj: JsonObject) -> bool:
-    events = list_hook_events(obj)
-    return not events or any(each.endswith(("-install", "-upgrade")) for each in events)
+    events = helm_hooks.list_hook_events(obj)
+    return not events or not events.isdisjoint(helm_hooks.INSTALL_EVENTS | helm_hooks.UPGRADE_EVENTS)
+
+
+def _format(version: tuple[int, int]) -> str:
+    return ".".join(map(str, version))

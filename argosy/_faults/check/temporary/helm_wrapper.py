@@ -56,7 +56,7 @@ def main(program: str, directory: str, settings: str, *words: str) -> None:
     # Helm would take the hooks of Argo CD for objects that it has to own.
     flags, plugins = helm.build_patching(argo.HOOK if chosen["is_argo"] else "")
     if chosen["is_argo"]:
-        command = [program, *words, *flags, "--dry-run=server", "--output=json"]
+        command = [program, *words, *flags, helm.dry_run_flag, "--output=json"]
         done = subprocess.run(command, env=os.environ | plugins, stdout=subprocess.PIPE, check=False)
         if done.returncode:
             sys.exit(done.returncode)

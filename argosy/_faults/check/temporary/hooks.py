@@ -10,8 +10,8 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Final
 
-from argosy._faults.check.temporary.helm import HOOK_ANNOTATION, list_hook_events
 from argosy._kube.objects import meta
+from argosy._kube.objects.helm_hooks import ANNOTATION, list_hook_events
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
 from argosy._sdk.manifests.applying import Applier
@@ -23,7 +23,7 @@ POLL_S: Final = 0.05
 _NAME: Final = "argosy-check-holds-hooks"
 _GATE: Final = "argosy.dev/pods-first"
 _CONDITION: Final = (
-    f"!has(object.metadata.ownerReferences) && object.metadata.?annotations[?'{HOOK_ANNOTATION}'].orValue('')"
+    f"!has(object.metadata.ownerReferences) && object.metadata.?annotations[?'{ANNOTATION}'].orValue('')"
     f".contains('{EVENT}')"
 )
 _MUTATION: Final = (
@@ -57,7 +57,7 @@ async def hold_hooks(client: Client) -> AsyncIterator[None]:
     manifests = [Manifest("the check", {**common, "kind": kind, "spec": spec}) for kind, spec in _SPECS.items()]
     await Applier(client).apply(manifests)
     template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "probe", "image": "none"}]}}
-    metadata = {"name": _NAME, "annotations": {HOOK_ANNOTATION: EVENT}}
+    metadata = {"name": _NAME, "annotations": {ANNOTATION: EVENT}}
     probe = {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {"template": template}}
     async with asyncio.timeout(TIMEOUT_S):  # Admission learns of a policy a moment after it is stored.
         while not meta.spec(await client.jobs.create(probe, namespace="default", dry_run=True)).get("suspend"):  # noqa: ASYNC110

@@ -10,7 +10,6 @@ from argosy._base.errors import UserError
 from argosy._base.tasks import background
 from argosy._faults.check.temporary import argo, hooks
 from argosy._faults.check.temporary.cluster import Shape, TemporaryCluster
-from argosy._faults.check.temporary.helm import list_hook_events
 from argosy._faults.check.temporary.providing import Provider
 from argosy._faults.check.temporary.settling import Settling
 from argosy._faults.check.temporary.sources import Part, Sources
@@ -18,6 +17,7 @@ from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, I
 from argosy._faults.check.temporary.stand_ins.lacks import Lack
 from argosy._faults.check.temporary.vetting import Vetting
 from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.helm_hooks import list_hook_events
 from argosy._sdk.client import Client
 from argosy._sdk.manifests.applying import Applier
 from argosy._sdk.manifests.reading import KINDS_APPLIED_FIRST, Manifest
@@ -56,6 +56,7 @@ class Installer:
         for index, part in enumerate(sources.parts):
             if index and _needs_pods(part, sources.parts[:index]):
                 await self.settling.await_pods()
+            await self.provider.create_crds(part)
             await self._prepare(part, shape if may_restart else None)
             self._vetting.vet(sources.parts[index + 1 :])
             self.has_begun = True
@@ -89,9 +90,9 @@ class Installer:
                 break
             seen = apis
             if part.chart:
-                render = sources.helm.render
-                part.manifests = await asyncio.to_thread(render, part.chart, sources.namespace, environment, apis)
-                part.problem = None
+                render = sources.helm.render_with_cluster
+                templates = await asyncio.to_thread(render, part.chart, sources.namespace, environment, apis)
+                part.manifests, part.problem = [*part.crds, *templates], None
             if shape and Shape.choose(sources.inventory) != shape:
                 raise WrongShape
             if sources.is_complete:

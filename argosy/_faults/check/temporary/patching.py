@@ -11,6 +11,7 @@ from typing import Final
 from argosy._base import yaml_io
 from argosy._base.config_file.documents import iter_documents, read_text
 from argosy._base.errors import UserError
+from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.merge_patch import apply_merge_patch
@@ -33,19 +34,27 @@ def read_patches(files: Sequence[str]) -> list[Manifest]:
 
 
 def read_rendered(name: str, text: str) -> Iterator[Manifest]:
-    """Yield the objects in Helm's output. Raises UserError."""
+    """Yield the objects in Helm's output. One with a generated name gets the prefix for it. Raises UserError."""
     # Helm takes the last of repeated keys, and lets a hook have a generated name.
     for document in iter_documents(name, text, allows_duplicate_keys=True):
-        metadata = document.data.get("metadata") if isinstance(document.data, dict) else None
-        if isinstance(metadata, dict) and metadata.get("generateName"):
-            metadata.setdefault("name", metadata["generateName"])
-        if document.data:
-            yield from extract_objects(document)
+        if not document.data:
+            continue
+        items = dig(document.data, "items", default=[])
+        for metadata in (dig(each, "metadata", default={}) for each in (document.data, *items)):
+            if metadata.get("generateName") and not metadata.get("name"):
+                metadata["name"] = metadata["generateName"]
+        yield from extract_objects(document)
 
 
 def format_objects(objects: Iterable[JsonObject]) -> bytes:
     """Return objects as Helm reads them."""
-    return b"---\n".join(map(yaml_io.dump, objects))
+    return b"---\n".join(yaml_io.dump(_drop_generated_name(each)) for each in objects)
+
+
+def _drop_generated_name(obj: JsonObject) -> JsonObject:
+    if meta.name(obj) != meta.metadata(obj).get("generateName"):
+        return obj
+    return obj | {"metadata": {key: value for key, value in meta.metadata(obj).items() if key != "name"}}
 
 
 def is_for(patch: Manifest, obj: JsonObject) -> bool:

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Final
 
 from argosy._base.host import real_host
-from argosy._faults.check.temporary.helm import list_hook_events
 from argosy._faults.check.temporary.sources import Part
 from argosy._faults.check.temporary.stand_ins import kinds, routes
 from argosy._faults.check.temporary.stand_ins.catalog import list_stand_ins
@@ -15,6 +14,7 @@ from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Refere
 from argosy._faults.check.temporary.stand_ins.nodes import Nodes
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
+from argosy._kube.objects.helm_hooks import list_hook_events
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk import discovery
 from argosy._sdk.client import Client
@@ -51,6 +51,13 @@ class Provider:
         """Return what the cluster serves, in the forms that a chart may ask for."""
         found = (await discovery.discover_all_versions(self._client)).resources
         return sorted({name for each in found for name in (each.api_version, f"{each.api_version}/{each.kind}")})
+
+    async def create_crds(self, part: Part) -> None:
+        """Create a chart's CRDs as Helm is about to, because its templates may ask the cluster for them."""
+        own = (each for each in part.crds if each.kind == kinds.CRD)
+        absent = [each for each in own if not await self._find(each.obj)]
+        # Helm 4 applies them again, which under another manager's name could be a conflict.
+        await Applier(self._client).apply(absent, field_manager="helm")
 
     async def provide(self, part: Part, inventory: Inventory) -> None:
         """Create what a part needs before it is installed."""

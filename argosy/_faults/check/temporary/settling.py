@@ -6,13 +6,13 @@ from typing import Final
 
 from argosy._faults.check.temporary import hooks
 from argosy._faults.check.temporary.cluster import TemporaryCluster
-from argosy._faults.check.temporary.helm import list_hook_events
 from argosy._faults.check.temporary.providing import Provider
 from argosy._faults.check.temporary.stand_ins.contents import list_contents
 from argosy._faults.check.temporary.stand_ins.inventory import Reference
 from argosy._faults.engine.application.patience import is_pulling, measure_start_s
 from argosy._faults.engine.interrupt import Interrupted
 from argosy._kube.objects import meta
+from argosy._kube.objects.helm_hooks import list_hook_events
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.client import Client
 from argosy.deploy.faults.fault import FaultError

@@ -10,7 +10,7 @@ from typing import Final
 from argosy._base.errors import UserError
 from argosy._faults.check.options import Installation, Source
 from argosy._faults.check.temporary import argo, patching
-from argosy._faults.check.temporary.helm import Chart, Helm, list_hook_events
+from argosy._faults.check.temporary.helm import Chart, Helm
 from argosy._faults.check.temporary.stand_ins.inventory import (
     BUILTIN_GROUPS,
     Inventory,
@@ -20,12 +20,12 @@ from argosy._faults.check.temporary.stand_ins.inventory import (
 )
 from argosy._faults.manifests import rendering
 from argosy._kube.objects import meta
+from argosy._kube.objects.helm_hooks import INSTALL_EVENTS, list_hook_events
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import KUSTOMIZATION_FILES, MANIFEST_SUFFIXES, Manifest
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.targets.owners import WORKLOAD_KINDS
 
-_INSTALL_EVENTS: Final = frozenset(("pre-install", "post-install"))
 _REMOTE: Final = re.compile(r"(oci|https?)://\S+|\w[\w.-]*/\w[\w.-]*")
 
 
@@ -37,6 +37,8 @@ class Part:
     manifests: list[Manifest]
     problem: UserError | None = None
     """Why the chart could not be rendered without a cluster."""
+    crds: Sequence[Manifest] = ()
+    """Those of the manifests that are in a chart's `crds/`."""
 
     @property
     def objects(self) -> list[JsonObject]:
@@ -71,11 +73,13 @@ class Sources:
         if any(each.chart and each.chart.release == chart.release for each in self.parts):
             raise FaultError(f"two charts would be the release {chart.release}; pass --release after one of them")
         try:
-            self.parts.append(Part(chart, self.helm.render(chart, self.namespace)))
+            crds, templates = self.helm.render(chart, self.namespace)
+            self.parts.append(Part(chart, [*crds, *templates], crds=crds))
         except UserError as error:
             if not chart.may_read_cluster():
                 raise
-            self.parts.append(Part(chart, [], error))
+            crds = self.helm.list_all_crds(chart)
+            self.parts.append(Part(chart, list(crds), error, crds))
 
     def _add_manifests(self, found: Sequence[Manifest]) -> None:
         if not self.parts or self.parts[-1].chart:
@@ -156,7 +160,7 @@ class Sources:
         for part in self.parts:
             own = [each for name, each in self.list_workloads(part.objects) if name == namespace]
             # Helm does not mark a hook as a part of its release.
-            named = [each for each in own if not part.chart or list_hook_events(each) & _INSTALL_EVENTS]
+            named = [each for each in own if not part.chart or list_hook_events(each) & INSTALL_EVENTS]
             if part.chart and not all(map(list_hook_events, own)):
                 found.append(f"helm/{part.chart.release}")
             found += map(name_object, named)

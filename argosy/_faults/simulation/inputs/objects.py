@@ -14,7 +14,7 @@ from argosy._faults.manifests.fields import SCALER_KINDS, WORKLOAD_KINDS, dig
 from argosy._faults.simulation.result import Note
 from argosy._faults.simulation.scenario import PROVISIONER, ScenarioError
 from argosy._kube.kinds import BUILTIN_KINDS, KINDS
-from argosy._kube.objects import meta, storage
+from argosy._kube.objects import helm_hooks, meta, storage
 from argosy._kube.objects.types import JsonObject
 from argosy._sdk.manifests.reading import Manifest, extract_objects
 
@@ -199,7 +199,7 @@ def _find_reason_to_ignore(key: Key, obj: JsonObject) -> str:
         return ""
     if key.kind not in (*SIMULATED_KINDS, "Rollout"):
         return _REASONS.get(key.kind, _NO_EFFECT)
-    hook = dig(obj, "metadata", "annotations", "helm.sh/hook", default="")
+    hook = dig(obj, "metadata", "annotations", helm_hooks.ANNOTATION, default="")
     if "test" in hook:
         return "It is a Helm test."
     if hook and key.kind in ("Job", "Pod"):

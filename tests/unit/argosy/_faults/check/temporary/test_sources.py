@@ -2,6 +2,7 @@
 
 import functools
 import http.server
+import os
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -11,10 +12,11 @@ import pytest
 
 from argosy._base.errors import UserError
 from argosy._faults.check.options import Installation, Source
+from argosy._faults.check.temporary import patching
 from argosy._faults.check.temporary.sources import Sources
 from argosy._faults.manifests.rendering import find_tool
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("each_helm")]
 
 WEB = """
 apiVersion: apps/v1
@@ -27,13 +29,6 @@ spec:
   replicas: {replicas}
   template: {{spec: {{containers: [{{name: proxy, image: a}}, {{name: web, image: b}}]}}}}
 """
-
-
-@pytest.fixture(autouse=True)
-def private_helm(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    for name in ("CONFIG", "CACHE", "DATA"):
-        monkeypatch.setenv(f"HELM_{name}_HOME", str(tmp_path / f"helm-{name}"))
 
 
 def write_chart(name: str, namespace: str = "default", more: str = "") -> None:
@@ -98,7 +93,7 @@ def test_only_a_chart_that_may_need_a_cluster_gets_one_although_it_does_not_rend
 
 
 @pytest.fixture
-def repository(tmp_path: Path) -> Iterator[str]:
+def repository(tmp_path: Path, each_helm: None) -> Iterator[str]:
     write_chart("cache")
     for command in (["package", "cache", "--destination=served"], ["repo", "index", "served"]):
         subprocess.run([find_tool("helm"), *command], check=True, capture_output=True)
@@ -127,3 +122,74 @@ def test_a_chart_may_be_in_a_repository(repository: str) -> None:
     for location, error in (("ours/absent", "cannot fetch ours/absent"), ("ours/a.yaml", "no such file")):
         with pytest.raises(UserError, match=error):
             read(Source(location))
+
+
+def list_names(sources: Sources) -> list[str]:
+    return [each["metadata"]["name"] for each in sources.objects]
+
+
+def test_only_the_crds_of_enabled_charts_directories_are_created_first() -> None:
+    crd = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {{name: {}}}\n"
+    write_chart("shop", more="dependencies: [{name: extra, version: 1.0.0, condition: extra.enabled}]")
+    write_chart("shop/charts/extra")
+    for chart in (Path("shop"), Path("shop/charts/extra")):
+        (chart / "crds").mkdir()
+        (chart / "crds/a.yaml").write_text(f"---\n# Source: other/templates/a.yaml\n{crd.format(chart.name)}")
+    Path("shop/templates/crd.yaml").write_text(crd.format("templated"))
+    for is_enabled, names in (("true", ["shop", "extra"]), ("false", ["shop"])):
+        found = read(Source("shop", settings=[f"extra.enabled={is_enabled}"]))
+        assert [each.name for each in found.parts[0].crds] == names and "templated" in list_names(found)
+
+
+def test_any_name_of_a_chart_or_of_a_dependencys_archive_will_do() -> None:
+    write_chart("cache")
+    write_chart("My_Shop", more="dependencies: [{name: cache, version: 1.0.0, repository: 'oci://127.0.0.1:1'}]")
+    subprocess.run([find_tool("helm"), "package", "cache", "-d", "My_Shop/charts"], check=True, capture_output=True)
+    Path("My_Shop/charts/cache-1.0.0.tgz").rename("My_Shop/charts/vendored.tgz")
+    assert read(Source("My_Shop")).list_targets("default") == ["helm/my-shop"]
+
+
+ODD = """
+---
+# Only a comment.
+---
+{{- if false }}a: b{{ end }}
+---apiVersion: v1
+kind: List
+items:
+  - {apiVersion: v1, kind: ConfigMap, metadata: {name: listed, annotations: null}}
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {generateName: migrate-, annotations: {helm.sh/hook: "Pre-Install, pre-upgrade"}}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: of-helm-2, annotations: {helm.sh/hook: crd-install}}
+"""
+
+
+def test_odd_documents_are_read_with_and_without_a_patch() -> None:
+    write_chart("shop")
+    Path("shop/templates/odd.yaml").write_text(ODD)
+    Path("fix.yaml").write_text("{apiVersion: apps/v1, kind: Deployment, metadata: {name: shop}}")
+    for patches in ((), ("fix.yaml",)):
+        found = read(Source("shop"), patches=patches)
+        assert sorted(list_names(found)) == ["listed", "migrate-", "shop"]
+    assert b" name: migrate-" not in patching.format_objects(found.objects)
+
+
+@pytest.mark.parametrize("version", ["3.8.2", "3.12.3"])
+def test_an_old_helm_gets_no_flag_that_it_lacks(version: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_chart("shop")
+    Path("old").mkdir()
+    cases = f'version*) echo v{version};; *--dry-run=*) exit 1;; *) exec {find_tool("helm")} "$@";;'
+    Path("old/helm").write_text(f'#!/bin/sh\ncase "$*" in {cases} esac\n')
+    Path("old/helm").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{Path('old').absolute()}:{os.environ['PATH']}")
+    if version == "3.8.2":
+        with pytest.raises(UserError, match=r"needs Helm 3\.9 or later, but this is v3\.8\.2"):
+            read(Source("shop"))
+    else:
+        found = read(Source("shop"))
+        assert [each.name for each in found.helm.render_with_cluster(found.parts[0].chart, "a", {}, [])] == ["shop"]

@@ -6,12 +6,12 @@ import pytest
 
 from argosy._base.errors import UserError
 from argosy._faults.check.temporary import argo, upgrading
-from argosy._faults.check.temporary.helm import HOOK_ANNOTATION
+from argosy._kube.objects import helm_hooks
 from argosy._sdk.manifests.reading import Manifest
 
 
 def manifest(name: str, kind: str = "Job", **annotations: str) -> Manifest:
-    keys = {"hook": argo.HOOK, "wave": argo.WAVE, "helm": HOOK_ANNOTATION}
+    keys = {"hook": argo.HOOK, "wave": argo.WAVE, "helm": helm_hooks.ANNOTATION}
     metadata = {"name": name, "annotations": {keys[key]: value for key, value in annotations.items()}}
     return Manifest("", {"apiVersion": "v1", "kind": kind, "metadata": metadata})
 

@@ -1,0 +1,1 @@
+{{- define "helpers.labels" }}{app: web}{{ end }}
