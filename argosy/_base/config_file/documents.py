@@ -48,6 +48,14 @@ class Document:
         spelled = found[-1].source_text if len(found) > len(path) else ""
         return spelled or (str(value).lower() if isinstance(value, bool) else str(value))
 
+    def is_quoted(self, path: FieldPath) -> bool:
+        """Return whether the scalar at `path` is in quotes or a block, so that it is a string whatever it says."""
+        found = self._positions(path)
+        if len(found) <= len(path) and 0 in path:  # A single item may stand for a list.
+            at = path.index(0)
+            return self.is_quoted((*path[:at], *path[at + 1 :]))
+        return found[-1].is_quoted
+
     def _positions(self, path: FieldPath) -> list[yaml_io.Position]:
         """Return the file positions of the root and of each value along `path`, stopping at the first missing one."""
         found = [self.position]

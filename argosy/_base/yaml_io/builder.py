@@ -33,6 +33,8 @@ class Position(NamedTuple):
     items: dict[str | int, Position] | None = None
     source_text: str = ""
     """The text of a scalar, before it was resolved."""
+    is_quoted: bool = False
+    """Whether a scalar is written so that it can only be a string."""
 
 
 class DuplicateKey(NamedTuple):
@@ -122,7 +124,8 @@ class ValueBuilder:
             value = scalars.resolve_tagged(text, tag)
         elif is_plain:
             value = scalars.resolve_plain(text)
-        self._add(_Node(value, Position(line, None, text), 1, len(text)), anchor)
+        is_quoted = not is_plain and isinstance(value, str)
+        self._add(_Node(value, Position(line, None, text, is_quoted), 1, len(text)), anchor)
 
     def add_alias(self, anchor: str, line: int) -> None:
         """Add a copy of an anchor's value. Raises YamlError if the anchor is unknown or a size or depth limit is

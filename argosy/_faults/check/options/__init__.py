@@ -67,6 +67,9 @@ class Source:
     version: str = _chart(
         "--chart-version", "", "The version to fetch of the chart before it. The default is the latest.",
         metavar="VERSION", description="The version to fetch of this chart. The default is the latest.")
+    texts: Sequence[str] = _chart(
+        "--set-string", (), "The same as --set, but the value stays a text even if it looks like a number.",
+        Kind.SETTING, "KEY=VALUE", description="Values for this chart that stay texts, as quoted ones of `set` do.")
 
 
 @dataclass(frozen=True)
@@ -108,6 +111,9 @@ class Installation:
     released_settings: Sequence[str] = _released(
         "--from-set", (), "A further value that only the released chart gets.", Kind.SETTING, "KEY=VALUE",
         description="Further values that only the released chart gets, by their paths.")
+    released_texts: Sequence[str] = _released(
+        "--from-set-string", (), "The same as --from-set, but the value stays a text.", Kind.SETTING, "KEY=VALUE",
+        description="Further values for the released chart that stay texts, as quoted ones of `fromSet` do.")
     released_images: Sequence[str] = _released(
         "--from-image", (), "An archive or a Docker or Podman image that the released version runs.", Kind.IMAGE,
         "IMAGE", key="fromImages")
@@ -116,7 +122,7 @@ class Installation:
     def has_released(self) -> bool:
         """Whether it names a released version, from which the change is tested."""
         chart = self.released_chart, self.released_version, self.released_values, self.released_settings
-        return any((self.released_ref, *chart, self.released_images))
+        return any((self.released_ref, *chart, self.released_texts, self.released_images))
 
     @property
     def locations(self) -> list[str]:

@@ -21,6 +21,7 @@ from argosy._base.host import real_host
 from argosy._faults.check.judging.acceptance import Acceptance, parse_findings
 from argosy._faults.check.options import BY_FLAG, FILE_OPTIONS, schema, variables
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, UsedFile
+from argosy._faults.check.options.settings import AS_TEXT, guess_type
 from argosy._faults.check.options.values import parse_value
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy._faults.report.files import DEFAULT_DIRECTORY
@@ -149,7 +150,8 @@ class _Reader:
                     yield Given(option.flag)
             elif isinstance(value, dict):
                 for key, each in value.items():
-                    yield self._build(option, f"{key}{schema.SEPARATORS[option.kind]}{each}", (*here, key))
+                    given = self._build(option, f"{key}{schema.SEPARATORS[option.kind]}{each}", (*here, key))
+                    yield self._keep_text(given, each, (*here, key))
             elif option.followers:
                 for at, entry in enumerate(value):
                     yield self._build(option, entry[option.first_key], (*here, at))
@@ -158,6 +160,15 @@ class _Reader:
                 yield from (self._build(option, each, (*here, at)) for at, each in enumerate(value))
             else:
                 yield self._build(option, str(value), here)
+
+    def _keep_text(self, given: Given, written: str, path: FieldPath) -> Given:
+        """Return the flag with which a value that the file has as a text does not become a number or a switch."""
+        value = (given.value or "").partition("=")[2]
+        if given.flag not in AS_TEXT or isinstance(guess_type(value), str):
+            return given
+        default = variables.find_default(written)
+        is_text = self._document.is_quoted(path) or (default and isinstance(guess_type(default), str))
+        return given._replace(flag=AS_TEXT[given.flag]) if is_text else given
 
     def _build(self, option: Option, text: str, path: FieldPath) -> Given:
         try:

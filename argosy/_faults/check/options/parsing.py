@@ -11,6 +11,7 @@ from argosy._faults.check.judging.acceptance import Acceptance, Policy
 from argosy._faults.check.options import BY_FLAG, MAX_REQUESTS, CheckOptions, Installation, Singleton, Source
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, UsedFile, group, list_options
 from argosy._faults.check.options.replay import list_flags
+from argosy._faults.check.options.settings import drop_overridden
 from argosy._faults.check.options.values import add_eventually, hide_value, parse_value
 from argosy._faults.check.planning import parse_planned
 from argosy._faults.engine.disturbance import Subject
@@ -42,7 +43,7 @@ def _read_fields(record: type, given: Sequence[Given]) -> dict[str, Any]:
         values: list[Any] = []
         for text, own in group(given, option):
             if option.kind is Kind.SOURCE:
-                values.append(Source(text, **_read_fields(Source, own)))
+                values.append(Source(text, **_read_fields(Source, own) | _read_texts(own)))
             elif option.kind is Kind.SINGLETONS:
                 limit: Any = own[-1].value if own else None  # It is text until `normalize` has parsed it.
                 values.append(Singleton(text, limit))
@@ -55,6 +56,17 @@ def _read_fields(record: type, given: Sequence[Given]) -> dict[str, Any]:
         elif values and (option.is_list or values[-1]):
             fields[option.name] = values if option.is_list else values[-1]
     return fields
+
+
+def _read_texts(given: Sequence[Given]) -> dict[str, Any]:
+    """Return a source's field for `--set-string`, without what a later flag replaces, as one may do for a file."""
+    texts: list[str] = []
+    for flag, value in given:
+        if flag == "--set-string":
+            texts.append(value or "")
+        elif flag == "--set":
+            texts = drop_overridden(texts, [value or ""])
+    return {"texts": texts}
 
 
 def _parse_fields[T: (CheckOptions, Installation, Source)](record: T) -> T:

@@ -38,6 +38,11 @@ def expand(option: Option, text: str, environment: Mapping[str, str]) -> str:
     return fill(text)
 
 
+def find_default(text: str) -> str | None:
+    """Return the default of a text that is one variable, if it has one."""
+    return match[2] if (match := _REFERENCE.fullmatch(text)) else None
+
+
 def _look_up(option: Option, match: re.Match[str], environment: Mapping[str, str]) -> str:
     if match[0] == "$${":
         return "${"

@@ -69,7 +69,8 @@ class Chart:
         """Return what `helm template`, `install` and `upgrade` have in common."""
         values = (f"--values={each}" for each in self.source.values)
         settings = (f"--set={each}" for each in self.source.settings)
-        return [self.release, self.path, f"--namespace={namespace}", *values, *settings]
+        texts = (f"--set-string={each}" for each in self.source.texts)
+        return [self.release, self.path, f"--namespace={namespace}", *values, *settings, *texts]
 
 
 class Rendered(NamedTuple):

@@ -12,6 +12,7 @@ from argosy._faults.check.options import CheckOptions, Installation, Source
 from argosy._faults.check.options.file import read_keys
 from argosy._faults.check.options.option import FILE_NAME
 from argosy._faults.check.options.parsing import parse_installation, parse_traffic, read_flags
+from argosy._faults.check.options.settings import drop_overridden
 from argosy._faults.check.temporary.revisions import PULL_REQUEST, Repository, find_pull_request_base
 from argosy._faults.check.temporary.sources import is_chart
 from argosy._faults.engine.changes.commands import UserCommand
@@ -59,7 +60,8 @@ def find_released(options: CheckOptions, directory: Path) -> Released:
 
 
 def _change_chart(sources: Sequence[Source], new: Installation) -> list[Source]:
-    if not any((new.released_chart, new.released_version, new.released_values, new.released_settings)):
+    given = new.released_values, new.released_settings, new.released_texts
+    if not any((new.released_chart, new.released_version, *given)):
         return list(sources)
     if not (charts := list(filter(is_chart, sources))):
         raise FaultError("--from-chart, --from-chart-version, --from-values and --from-set need a chart in -f")
@@ -72,6 +74,7 @@ def _change_chart(sources: Sequence[Source], new: Installation) -> list[Source]:
         version=new.released_version or ("" if new.released_chart else last.version),
         values=[*last.values, *new.released_values],
         settings=[*last.settings, *new.released_settings],
+        texts=[*drop_overridden(last.texts, new.released_settings), *new.released_texts],
     )
     return [changed if each is last else each for each in sources]
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._faults.check.options import Installation, Source
+from argosy._faults.check.options.settings import drop_overridden
 from argosy._faults.check.temporary import argo, patching
 from argosy._faults.check.temporary.helm import Chart, Helm
 from argosy._faults.check.temporary.stand_ins.inventory import (
@@ -193,14 +194,18 @@ def _assign_values(sources: Sequence[Source]) -> list[Source]:
     """Give the only chart all values, wherever they stand. Raises FaultError for values without a chart."""
     charts = list(filter(is_chart, sources))
     if len(charts) == 1:
+        texts: list[str] = []
+        for each in sources:
+            texts = [*drop_overridden(texts, each.settings), *each.texts]
         merged = replace(
             charts[0],
             values=[each for source in sources for each in source.values],
             settings=[each for source in sources for each in source.settings],
+            texts=texts,
             release=next((each.release for each in reversed(sources) if each.release), ""),
         )
         return [merged if each is charts[0] else Source(each.location) for each in sources]
     for each in sources:
-        if each not in charts and (each.values or each.settings or each.release):
+        if each not in charts and (each.values or each.settings or each.texts or each.release):
             raise FaultError(f"--values, --set and --release must follow a chart, which {each.location} is not")
     return list(sources)

@@ -17,6 +17,7 @@ from argosy._faults.check.judging.acceptance import FIRST_REASON, parse_findings
 from argosy._faults.check.options import FILE_OPTIONS, Installation, Source, schema
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, group
 from argosy._faults.check.options.parsing import parse_installation, read_flags
+from argosy._faults.check.options.settings import AS_TEXT, guess_type, split_pairs
 from argosy._faults.check.options.values import hide_value
 from argosy._faults.check.temporary.sources import Sources
 from argosy._faults.check.temporary.vetting import list_certain_lacks
@@ -40,7 +41,8 @@ _EXAMPLES: Final[dict[str, Any]] = {
     "headers": {"Authorization": "Bearer ${API_TOKEN}"},
     "from": "pull-request",
     "fromChart": "REPOSITORY/NAME",
-    "fromSet": {"image.tag": "${RELEASED_TAG}"},
+    "fromSet": {"replicas": 2},
+    "fromSetString": {"image.tag": "${RELEASED_TAG}"},
     "fromImages": ["released-image.tar"],
     "images": ["image.tar"],
     "provided": ["secret/NAME"],
@@ -129,11 +131,13 @@ def _add_value(draft: _Draft, values: dict[str, Any], option: Option, text: str)
         entries = [{"finding": each, "reason": FIRST_REASON} for each in parse_findings(text)]
         values.setdefault(option.key, []).extend(entries)
     elif separator := schema.SEPARATORS.get(option.kind):
-        for each in re.findall(r"(?:\\.|\{[^}]*\}|[^,])+", text) if option.kind is Kind.SETTING else [text]:
+        for each in split_pairs(text) if option.kind is Kind.SETTING else [text]:
             if separator[0] not in each:  # It would become a key, although it may be a secret.
                 raise ValueError(f"{option.flag}: expected {option.metavar}")
             key, _, value = _hide(draft, option, each, re.split("[=:]", each)[0]).partition(separator[0])
-            values.setdefault(option.key, {})[key.strip()] = value.strip()
+            # The file would keep a number in quotes as a text.
+            written = guess_type(value.strip()) if option.flag in AS_TEXT else value.strip()
+            values.setdefault(option.key, {})[key.strip()] = written
     elif option.is_list:
         values.setdefault(option.key, []).append(_hide(draft, option, text, option.key))
     elif isinstance(option.shown_default, int | float):
@@ -199,7 +203,7 @@ def _list_blocks(draft: _Draft, sources: Sequence[Source]) -> Iterator[str]:
 def _format_source(entry: Mapping[str, Any], source: Source) -> str:
     text = _dump([entry])
     if (files := list_values_files(source.location)) is not None:
-        hints = {"values": files or ["values.yaml"], "set": {"image.tag": "${IMAGE_TAG}"}}
+        hints = {"values": files or ["values.yaml"], "setString": {"image.tag": "${IMAGE_TAG}"}}
         unused = {key: each for key, each in hints.items() if key not in entry}
         return textwrap.indent(text, "  ") + ("\n" + textwrap.indent(_dump(unused), "#    ") if unused else "")
     return textwrap.indent(text, "  ")

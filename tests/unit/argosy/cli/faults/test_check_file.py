@@ -55,8 +55,8 @@ def test_the_file_means_what_its_flags_mean(command: Command) -> None:
     options = command.parse()
     settings = ["image.tag=1.10", r"hosts=a\,b", "list={a,b}", "debug=true"]
     assert options.installation.sources == [
-        Source("db.yaml", [], []),
-        Source("./chart", ["ci.yaml"], settings, "shop"),
+        Source("db.yaml", [], [], texts=[]),
+        Source("./chart", ["ci.yaml"], settings, "shop", texts=[]),
     ]
     assert options.requests[1].endswith("""'{"id":"{key}"}' --eventually 'GET service/api/orders/{key}'""")
     assert (options.headers, options.singletons) == (
@@ -99,6 +99,26 @@ def test_a_value_is_sent_as_it_is_written(command: Command) -> None:
     assert (options.targets, options.headers) == (["no"], ["A: NO", "B: on", "C:", "D: null", "E: 1.10"])
 
 
+@pytest.mark.parametrize("start", ["- ", "  "])
+def test_a_text_under_set_stays_one_until_a_flag_replaces_it(command: Command, start: str) -> None:
+    values = ['a: "${N}"', "b: ${N}", "c: ${N:-latest}", "d: ${N:-2}", "e: 'true'", "f: true", 'g: "{1,2}"']
+    lines = "".join(f"\n    {each}" for each in values)
+    FILE.write_text(f'install:\n{start}source: ./chart\n  set:{lines}\nfromSet: {{a: "1", b: 1}}')
+    installation = command.parse("--set e=false", N="48").installation
+    assert installation.sources[0].texts == ["a=48", "c=48"]
+    assert installation.sources[0].settings == ["b=48", "d=48", "f=true", "g={1,2}", "e=false"]
+    assert (installation.released_texts, installation.released_settings) == (["a=1"], ["b=1"])
+
+
+def test_init_keeps_the_types_of_values(command: Command) -> None:
+    Path("chart/Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0")
+    Path("chart/templates").mkdir()
+    Path("chart/templates/a.yaml").write_text('{{ fail "not yet" }}')
+    command.run("--init --set replicas=3,debug=false --set-string tag=12")
+    (source,) = command.parse().installation.sources
+    assert (source.settings, source.texts) == (["replicas=3", "debug=false"], ["tag=12"])
+
+
 def test_a_check_without_the_file_is_replayed_without_it(command: Command) -> None:
     FILE.write_text("not: valid")
     options = command.parse("-f db.yaml --no-config")
@@ -111,7 +131,7 @@ def test_paths_are_relative_to_the_file_or_to_where_they_were_typed(command: Com
     Path("chart/body").write_text("tea")
     options = command.parse("--config chart/other.yaml --values ci.yaml")
     assert (command.directory, Path.cwd()) == (tmp_path / "chart", tmp_path)
-    assert options.installation.sources == [Source(".", [f"{tmp_path}/ci.yaml"], [])]
+    assert options.installation.sources == [Source(".", [f"{tmp_path}/ci.yaml"], [], texts=[])]
     assert (options.junit, options.report) == (f"{tmp_path}/chart/out/j.xml", f"{tmp_path}/argosy-results/")
     assert options.parsed_requests[0].request.body == b"tea"
     assert build_replay_command("argosy", options) == "argosy check --config chart/other.yaml --values ci.yaml"

@@ -49,6 +49,8 @@ HARMLESS = {
     "--filename": ["./chart", ODD_FILE, "oci://registry.test/shop"],
     "--values": ["ci.yaml", ODD_FILE],
     "--set": ["a=1,b.c=true", "image.repository=registry.test/shop"],
+    "--set-string": ["tag=12,on=true"],
+    "--from-set-string": ["tag=11"],
     "--release": ["shop"],
     "--chart-version": [">=1.2 <2"],
     "--image": ["shop:1", "-odd.tar"],

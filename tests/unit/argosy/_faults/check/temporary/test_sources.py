@@ -61,6 +61,14 @@ def test_values_belong_to_the_chart_before_them_unless_there_is_only_one() -> No
         read(Source("db"), Source("db"))
 
 
+def test_a_text_reaches_helm_as_one_unless_a_later_value_replaces_it() -> None:
+    write_chart("shop")
+    Path("shop/values.schema.json").write_text('{"properties": {"tag": {"type": "string"}}}')
+    Path("more.yaml").write_text(WEB.format(name="more", namespace="shop", replicas=1))
+    found = read(Source("shop", texts=["tag=4815162,replicas=2"]), Source("more.yaml", settings=["replicas=3"]))
+    assert count(found)["shop"] == 3
+
+
 def test_a_patch_is_merged_by_the_containers_names_and_must_have_an_effect() -> None:
     write_chart("shop")
     patch = "kind: {}\napiVersion: {}\nmetadata: {{name: {}}}\n"
