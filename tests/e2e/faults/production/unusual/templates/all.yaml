@@ -20,7 +20,8 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  generateName: note-
+  # Helm 4 applies objects, which needs a name.
+  {{ hasPrefix "v3" .Capabilities.HelmVersion.Version | ternary "generateName" "name" }}: note
   annotations: {helm.sh/hook: pre-install, helm.sh/hook-delete-policy: hook-failed}
 ---
 apiVersion: v1
