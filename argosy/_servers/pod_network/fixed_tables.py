@@ -57,6 +57,8 @@ dropped, or it would leave by the machine's default route. With IPVS, the node h
 METADATA_TABLE: Final = "inet argosy-metadata"
 METADATA_ADDRESSES: Final = ("169.254.169.254", "fd00:ec2::254", "fd20:ce::254")
 """The metadata service's IPv4 address in every cloud, and its IPv6 addresses on AWS and Google Cloud."""
+WIRE_SERVER_ADDRESS: Final = "168.63.129.16"
+"""Azure's service for a machine's agent, which has its extensions' protected settings."""
 _METADATA_RULES: Final = """table {table} {{
   chain forward {{
     type filter hook forward priority filter - 10;
@@ -65,6 +67,8 @@ _METADATA_RULES: Final = """table {table} {{
 }}"""
 _REJECTION: Final = "{ip} daddr {address} tcp dport != 53 ct direction original reject with tcp reset"
 """On Google Cloud, that address also serves DNS and sends health checks, whose replies must pass."""
+_WIRE_REJECTION: Final = "ip daddr {address} tcp dport {{ 80, 32526 }} ct direction original reject with tcp reset"
+"""AKS blocks the same ports. That address too serves DNS and sends health checks."""
 _CHAIN: Final = re.compile(r"^\s*chain (\S+) \{\n(.*?)^\s*\}$", re.MULTILINE | re.DOTALL)
 
 
@@ -149,7 +153,8 @@ def metadata_table() -> StaticNftTable:
 
     The machine itself, and with it every pod on its network, still reaches the service.
     """
-    rules = "\n    ".join(_REJECTION.format(ip=_nft_family(each), address=each) for each in METADATA_ADDRESSES)
+    rejections = [_REJECTION.format(ip=_nft_family(each), address=each) for each in METADATA_ADDRESSES]
+    rules = "\n    ".join([*rejections, _WIRE_REJECTION.format(address=WIRE_SERVER_ADDRESS)])
     return StaticNftTable(METADATA_TABLE, _METADATA_RULES.format(table=METADATA_TABLE, rejections=rules))
 
 

@@ -24,6 +24,7 @@ def test_a_machine_keeps_back_cluster_traffic_and_pods_requests_for_its_metadata
     layout: Layout, monkeypatch: pytest.MonkeyPatch, is_in_cloud: bool
 ) -> None:
     monkeypatch.setattr(fixed_tables, "METADATA_ADDRESSES", (METADATA, "2001:db8::254"))
+    monkeypatch.setattr(fixed_tables, "WIRE_SERVER_ADDRESS", WORLD)
     machine, router, pod = (layout.netns_name(name) for name in ("cp-7", "cp-8", "cp-9"))
     at_machine, at_router, at_pod = (layout.netns_path(name) for name in ("cp-7", "cp-8", "cp-9"))
     netns.run_ip_batch([f"netns add {name}" for name in (machine, router, pod)])
@@ -72,6 +73,9 @@ def test_a_machine_keeps_back_cluster_traffic_and_pods_requests_for_its_metadata
     assert reached(at_machine) == [WORLD, METADATA]
     assert reached(at_pod) == ([WORLD] if is_in_cloud else [WORLD, METADATA])
     assert reached(at_pod, port=53) == [WORLD, METADATA]
+    for port in (80, 32526):  # On these, the world's address stands for Azure's wire server.
+        assert reached(at_pod, port) == ([] if is_in_cloud else [WORLD, METADATA])
+        assert reached(at_machine, port) == [WORLD, METADATA]
     netns.run_in_namespace(at_machine, network.remove)
     assert netns.run_command(["ip", "-n", machine, "route"]) == before
     assert reached(at_machine) == list(everywhere)
