@@ -53,7 +53,9 @@ export ARGOSY_KUBECONFIG="${{ARGOSY_KUBECONFIG:-${{KUBECONFIG%%:*}}}}"
 # sudo resets the environment, not every sudo can keep it, and its arguments are logged. So a private file carries it.
 file=$(mktemp -p "${{RUNNER_TEMP:-/tmp}}") || exit
 (
-  unset HOME USER LOGNAME MAIL SHELL PWD OLDPWD KUBECONFIG SUDO_UID SUDO_GID SUDO_USER SUDO_COMMAND
+  [ -z "${{DOCKER_CONFIG:-}}" ] && [ -d "${{HOME:-}}/.docker" ] && export DOCKER_CONFIG="$HOME/.docker"
+  [ -n "${{ARGOSY_KEEP_HOME:-}}" ] || unset HOME
+  unset USER LOGNAME MAIL SHELL PWD OLDPWD KUBECONFIG SUDO_UID SUDO_GID SUDO_USER SUDO_COMMAND
   unset LD_LIBRARY_PATH LD_PRELOAD PYTHONHOME PYTHONPATH
   unset XDG_CACHE_HOME XDG_CONFIG_HOME XDG_DATA_HOME XDG_RUNTIME_DIR XDG_STATE_HOME
   export -p
@@ -63,6 +65,7 @@ exec {sudo}/bin/sh -c '. "$0"; rm -f "$0"; exec "$@"' "$file" {argosy} "$@"
 """The `argosy` script for later steps, which need no sudo.
 
 It passes on the step's variables, except those that would make root write to the user's files or load its libraries.
+Docker's settings stay the job's, because Helm falls back on the logins there.
 """
 
 
@@ -319,7 +322,9 @@ def run_check(argosy: Path, flags: list[str]) -> None:
     results.mkdir(parents=True)
     files = {"report": results / "report.html", "junit": results / "junit.xml", "summary": results / "summary.md"}
     line = [str(argosy), "check", *flags, *(f"--{name}={path}" for name, path in files.items())]
-    variables = {**find_helm_files(), **os.environ}
+    # The commands of a check find their logins, settings and browsers in the job's home.
+    variables = {**find_helm_files(), **os.environ, "ARGOSY_KEEP_HOME": "1"}
+    (begun := install_dir() / "check-begun").touch()
     if get_input("wait"):
         variables["ARGOSY_WAIT"] = get_input("wait")
     for name, path in {**files, "results": results}.items():
@@ -329,7 +334,11 @@ def run_check(argosy: Path, flags: list[str]) -> None:
     code = subprocess.run(line, env=variables, check=False).returncode
     print(f"::{resume}::", flush=True)
     if os.geteuid():  # Later steps must be able to read and remove what root has written.
-        subprocess.run(["sudo", "-n", "chown", "-hR", f"{os.geteuid()}:{os.getegid()}", str(results)], check=False)
+        chown = ["chown", "-h", f"{os.geteuid()}:{os.getegid()}"]
+        subprocess.run(["sudo", "-n", *chown, "-R", str(results)], check=False)
+        if os.path.isdir(home := os.environ.get("HOME", "")) and os.stat(home).st_uid == os.geteuid():
+            written = ["-xdev", "-uid", "0", "-cnewer", str(begun)]
+            subprocess.run(["sudo", "-n", "find", f"{home}/", *written, "-exec", *chown, "{}", "+"], check=False)
     if files["summary"].exists():
         with open(os.environ["GITHUB_STEP_SUMMARY"], "ab") as summary:
             summary.write(files["summary"].read_bytes())

@@ -123,6 +123,17 @@ def test_a_steps_variables_pass_sudo_outside_its_arguments(tmp_path: Path) -> No
     assert "it's" not in (tmp_path / "log").read_text() and not list(temp.iterdir())
 
 
+def test_root_gets_the_jobs_docker_logins_and_for_a_check_its_home(tmp_path: Path) -> None:
+    (tmp_path / "sudo").write_text('#!/bin/sh\nshift\nexec env -i HOME=/root "$@"\n')
+    (tmp_path / "sudo").chmod(0o755)
+    (tmp_path / ".docker").mkdir()
+    variables = {"PATH": f"{tmp_path}:{os.defpath}", "HOME": str(tmp_path), "RUNNER_TEMP": str(tmp_path)}
+    script = steps.WRAPPER_SCRIPT.format(sudo="sudo -n ", argosy="printenv")
+    for more, home in (({}, "/root"), ({"ARGOSY_KEEP_HOME": "1"}, str(tmp_path))):
+        line = ["sh", "-c", script, "argosy", "HOME", "DOCKER_CONFIG"]
+        assert subprocess.check_output(line, env=variables | more, text=True).split() == [home, f"{tmp_path}/.docker"]
+
+
 def test_the_inputs_of_kind_action_are_accepted(tmp_path: Path) -> None:
     inputs = {"version": "v0.31.0", "verbosity": "2", "cloud_provider": "true", "registry_image": "registry:3"}
     inputs |= {"registry": "true", "registry_name": "mine.test", "registry_enable_delete": "true"}
