@@ -31,9 +31,17 @@ _BY_SYMBOL: Final = 4
 _FILES_RESPONSE: Final = 4
 _HEALTH: Final = """file { name: "health.proto" package: "grpc.health.v1" syntax: "proto3"
   message_type { name: "Request" field { name: "service" number: 1 type: TYPE_STRING } }
-  message_type { name: "Response" field { name: "status" number: 1 type: TYPE_INT32 } }
+  enum_type { name: "Status" value { name: "UNKNOWN" number: 0 } value { name: "SERVING" number: 1 }
+    value { name: "NOT_SERVING" number: 2 } value { name: "SERVICE_UNKNOWN" number: 3 } }
+  message_type { name: "Response" field { name: "status" number: 1 type: TYPE_ENUM type_name: "Status" } }
   service { name: "Health" method { name: "Check" input_type: "Request" output_type: "Response" } } }"""
 _SERVING: Final = 1
+_NODE_WELL_KNOWN: Final = "google_protobuf.proto"
+"""The one file in which Node.js's server describes the package google.protobuf."""
+_WELL_KNOWN: Final = (
+    *("any", "descriptor", "duration", "empty", "field_mask", "source_context", "struct", "timestamp", "wrappers"),
+    *("type", "api"),
+)
 
 
 class Codec:
@@ -57,11 +65,8 @@ class Codec:
         """Find the method in some encoded FileDescriptorSets. Raises FaultError."""
         known = []
         for files in (descriptor_pb2.FileDescriptorSet.FromString(each).file for each in sets):
-            pool = descriptor_pool.DescriptorPool()
             try:
-                for file in files:  # Each follows those that it imports.
-                    pool.Add(file)
-                services = [one for each in files for one in pool.FindFileByName(each.name).services_by_name.values()]
+                services = [one for each in _load(files) for one in each.services_by_name.values()]
             except (TypeError, KeyError) as error:
                 raise FaultError(f"the descriptors of {self.service} are incomplete: {error}") from None
             for service in services:
@@ -107,6 +112,31 @@ class Codec:
 
     def _decode(self, response: bytes) -> Any:
         return message_factory.GetMessageClass(self._method.output_type).FromString(response)
+
+
+def _load(files: Sequence[descriptor_pb2.FileDescriptorProto]) -> list[Any]:
+    """Return the descriptors of some files in any order. Raises TypeError or KeyError if one lacks a type."""
+    pool = descriptor_pool.DescriptorPool()
+    # Node.js renames the fields of the well-known types, by which their special JSON is written.
+    if any(each.name == _NODE_WELL_KNOWN for each in files):
+        for name in _WELL_KNOWN:
+            module = importlib.import_module(f"google.protobuf.{name}_pb2")
+            pool.AddSerializedFile(module.DESCRIPTOR.serialized_pb)
+    loaded: list[Any] = []
+    waiting = [each for each in files if each.name != _NODE_WELL_KNOWN]
+    # It also lists no imports (grpc/grpc-node#2595), so only an attempt shows whether a file needs a later one.
+    while waiting:
+        failed = []
+        for file in waiting:
+            file.dependency[:] = [each for each in file.dependency if each != _NODE_WELL_KNOWN]
+            try:
+                loaded.append(pool.AddSerializedFile(file.SerializeToString()))
+            except (TypeError, KeyError) as error:
+                failed.append((file, error))
+        if len(failed) == len(waiting):
+            raise failed[0][1]
+        waiting = [file for file, _ in failed]
+    return loaded
 
 
 def _is_empty(body: bytes) -> bool:

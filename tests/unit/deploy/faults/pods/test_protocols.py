@@ -6,12 +6,13 @@ from collections import deque
 
 import pytest
 from aiohttp import web
-from google.protobuf import descriptor_pb2
+from google.protobuf import descriptor_pb2, text_format
 
 from argosy._diagnosis.traffic.samples import Outcome, ProbeSample
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.pods.probe_request import HEALTH_METHOD
 from argosy.deploy.faults.pods.protocols import streams
+from argosy.deploy.faults.pods.protocols.grpc_messages import Codec
 from tests.support.protocol_servers import CATALOG, WRAPPERS, probe, serve_grpc, serve_http
 
 
@@ -22,6 +23,7 @@ from tests.support.protocol_servers import CATALOG, WRAPPERS, probe, serve_grpc,
         ("""/shop.Catalog/Get -d '{"name": "tea"}' --contains rice""", Outcome.UNEXPECTED),
         ("""/shop.Catalog/Get -d '{"name": "coffee"}'""", Outcome.CLIENT_ERROR),
         (HEALTH_METHOD, Outcome.OK),
+        (f"{HEALTH_METHOD} --contains SERVING", Outcome.OK),
         (f"""{HEALTH_METHOD} -d '{{"service": "shop"}}'""", Outcome.SERVER_ERROR),
     ],
 )
@@ -184,3 +186,26 @@ def test_extra_requests_are_sent_beside_the_steady_ones() -> None:
         extra = deque([""] * 3)
         samples = probe("pod/web/{key}", port, bool, interval_s=3600.0, extra_keys=extra)
     assert len({each.checksum for each in samples}) == 4
+
+
+AS_FROM_NODE = """
+file { name: "shop.proto" package: "shop" syntax: "proto3"
+  message_type { name: "Item"
+    field { name: "price" number: 1 type: TYPE_MESSAGE type_name: "common.Money" }
+    field { name: "extra" number: 2 type: TYPE_MESSAGE type_name: "google.protobuf.Value" } }
+  service { name: "Catalog" method { name: "Put" input_type: "Item" output_type: "Item" } } }
+file { name: "google_protobuf.proto" package: "google.protobuf" syntax: "proto3"
+  message_type { name: "Value" field { name: "stringValue" number: 3 type: TYPE_STRING } } }
+file { name: "common.proto" package: "common" syntax: "proto3"
+  message_type { name: "Money" field { name: "units" number: 1 type: TYPE_INT32 } } }
+"""
+
+
+def test_descriptors_need_not_list_their_imports_but_must_have_them() -> None:
+    files, codec = text_format.Parse(AS_FROM_NODE, descriptor_pb2.FileDescriptorSet()), Codec("/shop.Catalog/Put")
+    codec.learn([files.SerializeToString()])
+    body = b'{"price": {"units": 3}, "extra": "tea"}'
+    assert codec.has_texts(codec.encode(body), [body])
+    del files.file[2]
+    with pytest.raises(FaultError, match=r"incomplete: .*common\.Money"):
+        codec.learn([files.SerializeToString()])
