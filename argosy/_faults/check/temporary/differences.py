@@ -8,6 +8,7 @@ from argosy._faults.check.options import Installation
 from argosy._faults.check.temporary.images import GivenImages, list_references
 from argosy._faults.check.temporary.sources import Sources
 from argosy._kube.objects.types import JsonObject
+from argosy.deploy.images.archive_contents import normalize_image_name
 from argosy.deploy.lifecycle import known_secrets
 
 
@@ -37,7 +38,8 @@ async def compare_versions(old: Installation, new: Installation, namespace: str,
     # A chart that needs a cluster to be rendered may use any of the new version's names.
     used = set(list_references(old_objects)) if old_objects is not None else set(new_images.names)
     local = await new_images.find_local_images(new_objects or ())
-    built = (each for each in sorted(used) if new_images.find_id(each) or each in local)
+    in_docker = set(map(normalize_image_name, local))
+    built = (each for each in sorted(used) if new_images.find_id(each) or normalize_image_name(each) in in_docker)
     is_rebuilt = any(
         old_images.find_id(each) != new_images.find_id(each) for each in used if new_images.find_id(each)
     )

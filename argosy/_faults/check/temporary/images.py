@@ -23,7 +23,7 @@ from argosy._sdk.controllers.informer import InformerFactory
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.fault_objects import TIMEOUT_S
 from argosy.deploy.images import archive_contents, archives
-from argosy.deploy.images.archive_contents import normalize_image_name
+from argosy.deploy.images.archive_contents import normalize_image_name, strip_tag
 from argosy.deploy.nodes.units.files import drop_in_dir
 
 MAX_SHOWN: Final = 5
@@ -115,7 +115,10 @@ class GivenImages:
     async def find_local_images(self, objects: Sequence[JsonObject]) -> list[str]:
         """Return the objects' other images that Docker or Podman has, because those may be in no registry."""
         # Docker's build of a given name would replace the given one.
-        names = sorted({each for each in list_references(objects) if not self._is_given(each)})
+        others = {each for each in list_references(objects) if not self._is_given(each)}
+        # An image that is pinned by digest is in a registry, and `docker save` would write it without a name. Without
+        # a tag, it would save all tags, or an image whose ID begins like the name.
+        names = sorted({each if strip_tag(each) != each else f"{each}:latest" for each in others if "@" not in each})
         found = [
             each
             for engine in filter(shutil.which, archives.CONTAINER_ENGINES)

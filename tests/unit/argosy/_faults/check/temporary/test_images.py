@@ -1,5 +1,6 @@
 """Test the evidence that the images of `--image` ran."""
 
+import asyncio
 import hashlib
 import io
 import json
@@ -51,6 +52,15 @@ def test_each_build_of_an_archive_must_run_under_any_of_its_names(tmp_path: Path
     assert doubt.startswith("no container ran docker.io/library/migrate:2")
     given.note(pod("migrate:2", "migration", "initContainer", {"terminated": {"reason": "Completed"}}))
     assert given.list_doubts() == []
+
+
+def test_only_one_tag_of_an_image_is_taken_from_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "docker").write_text("#!/bin/sh\n")
+    (tmp_path / "docker").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    names = ("api:2", "api", "localhost:5000/db", "cache:7", f"report:1@sha256:{'0' * 64}")
+    found = give(tmp_path, {"new": ["api:2"]}).find_local_images([pod(each, "") for each in names])
+    assert asyncio.run(found) == ["api:latest", "cache:7", "localhost:5000/db:latest"]
 
 
 def test_another_build_under_the_same_name_is_a_doubt_even_if_the_given_one_ran(tmp_path: Path) -> None:
