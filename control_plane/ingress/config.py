@@ -27,6 +27,7 @@ class Config:
     )
     publish_address: tuple[str, ...] = option((), "addresses to publish in the status of Ingresses")
     ingresses: bool = option(True, "serve Ingresses")
+    stand_in: bool = option(False, "translate other controllers' Ingresses and drop snippets, for `argosy check`")
     gateway_api: bool = option(False, "serve the Gateway API", needs=("gateway_ranges", "own_gateway_range"))
     gateway_ranges: tuple[str, ...] = option(
         (), "CIDRs for Gateway addresses: one per replica and IP family, each with at most 256 addresses"

@@ -21,7 +21,15 @@ from argosy._sdk.client import Client
 from argosy._sdk.controllers.election import LeaderElector, LeaseConfig
 from argosy._sdk.controllers.events import EventRecorder
 from argosy._sdk.controllers.informer import Informer, InformerFactory
-from argosy.control_plane.ingress import attempts, backends, nginx_config, nginx_modules, routes, secret_files
+from argosy.control_plane.ingress import (
+    attempts,
+    backends,
+    nginx_config,
+    nginx_modules,
+    routes,
+    secret_files,
+    stand_in,
+)
 from argosy.control_plane.ingress.annotations import config_map
 from argosy.control_plane.ingress.backends import SERVICE_INDEX, BackendError
 from argosy.control_plane.ingress.config import Config
@@ -141,6 +149,8 @@ class IngressController:
         ours = [
             item for item in self._ingresses.list() if self._config.ingresses and should_serve_ingress(item, classes)
         ]
+        if self._config.stand_in:
+            ours = list(map(stand_in.translate, ours))
         files = await self._nginx.write_secret_files(self._wanted_files([*ours, *self._rejections.served_ingresses]))
         default_certificate = self._use_default_certificate(files)
         settings = config_map.read_settings(item for informer in self._config_maps for item in informer.list())

@@ -127,6 +127,7 @@ async def _prepare(
 
 def _hand_over(own: Logbook, logbook: Logbook) -> None:
     logbook.doubts += own.doubts
+    logbook.stand_in_doubts += own.stand_in_doubts
     logbook.evidence = logbook.evidence or own.evidence
     if not logbook.runs:  # They have ended the check.
         logbook.defects += own.defects

@@ -154,6 +154,8 @@ class Logbook:
     kept: str = ""
     defects: list[Cause] = field(default_factory=list)
     """What is wrong with the rendered objects, so that their pods could not start in production."""
+    stand_in_doubts: list[Cause] = field(default_factory=list)
+    """What a stand-in could not do. Unlike `doubts`, these have names, by which the user may accept them."""
 
     @property
     def checked(self) -> list[Version]:

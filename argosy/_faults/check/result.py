@@ -112,7 +112,8 @@ class CheckResult(msgspec.Struct):
     as failures if `is_strict`. `stand_ins` lists what the temporary cluster has provided in place of production's.
     `evidence` is the directory with the logs of an application that did not work, and `kept` the cluster of `--keep`.
     `saved` is the file with all that was observed, which `argosy judge` reads. `excused` is the harm between the
-    scenarios that did not count. `versions` has the images of each version, with their digests.
+    scenarios that did not count. `versions` has the images of each version, with their digests. `accepted_doubts`
+    names the doubts about stand-ins that the user has accepted.
     """
 
     target: str
@@ -141,6 +142,7 @@ class CheckResult(msgspec.Struct):
     saved: str = ""
     excused: list[Excused] = []
     versions: dict[str, list[str]] = {}
+    accepted_doubts: list[str] = []
 
     def note(self, text: str) -> None:
         """Add a note, unless the result has it already."""

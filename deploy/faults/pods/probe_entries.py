@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy._kube.kinds.networking import ingress_actions
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
@@ -73,7 +74,7 @@ def read_ingress(ingress: JsonObject) -> Iterator[Entry]:
         names = {host, f"*.{host.partition('.')[2]}"}
         has_tls = any(not item.get("hosts") or names & set(item["hosts"]) for item in spec.get("tls") or ())
         for item in (*((rule.get("http") or {}).get("paths") or ()), *fallback):
-            service = (item.get("backend") or {}).get("service")
+            services = ingress_actions.list_services(ingress, item.get("backend") or {})
             for scheme in ("https", "http") if has_tls else ("http", "https"):
                 yield Entry(
                     (f"ingress/{meta.key(ingress)}",),
@@ -83,7 +84,7 @@ def read_ingress(ingress: JsonObject) -> Iterator[Entry]:
                     host,
                     str(item.get("path") or "/"),
                     item.get("pathType") == "Exact",
-                    (f"{namespace}/{service['name']}",) if service else (),
+                    tuple(f"{namespace}/{each['name']}" for each in services),
                 )
 
 

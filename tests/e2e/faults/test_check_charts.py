@@ -55,6 +55,18 @@ def test_an_unusual_chart_that_helm_installs_is_checked(tmp_path: Path, program:
 
 
 @pytest.mark.timeout(900)
+def test_manifests_for_a_cloud_pass_with_keda_and_an_accepted_doubt(tmp_path: Path) -> None:
+    accepted = "--accept=no-operator cluster/reports"
+    done = check(tmp_path, "-f", "cloud.yaml", accepted, "--only=pod-kill:web,scale-down:web", "--jobs=1")
+    assert done.returncode == 0, done.stderr + done.stdout
+    result = json.loads(done.stdout)
+    assert result["accepted_doubts"] == ["no-operator cluster/reports"] and "ingress/web" in result["requests"][0]
+    assert [each for each in result["stand_ins"] if "k8s.io" in each or "keda.sh" in each] == []
+    gaps = "\n".join(result["not_covered"])
+    assert "scaledobject/web, which was paused at a size of 3" in gaps and "scaledobject/nightly to zero" in gaps
+
+
+@pytest.mark.timeout(900)
 def test_a_hook_that_the_pods_wait_for_runs_and_a_failure_keeps_its_evidence(tmp_path: Path) -> None:
     """The pod waits for a Secret that a post-install hook may create. That fails, because of a placeholder."""
     done = check(tmp_path, "-f", "broken", "--provided=secret/database")

@@ -68,6 +68,12 @@ class Spellings(NamedTuple):
         return cls(key, frozenset([name.lower(), digest(name)]))
 
     @classmethod
+    def of_objects(cls, cause: Cause) -> Spellings:
+        """Return those of what the rendered objects alone show: a defect, or a doubt about a stand-in."""
+        key = Key(cause.rule, cause.workload)
+        return cls(key, frozenset([str(key).lower()]))
+
+    @classmethod
     def of_finding(cls, attempt: Attempt, finding: Finding, key: Key) -> Spellings:
         """Return those of a finding's key. Check files of format 1 also have IDs, and names without a workload."""
         name, causes, planned = str(key).lower(), finding.by_key[key], attempt.run.planned

@@ -12,6 +12,7 @@ from argosy._faults.check.judging.keys import Key, join_names
 from argosy._faults.check.judging.known import list_known
 from argosy._faults.check.judging.records import Record, TrialResult, demote, list_records, list_shown
 from argosy._faults.check.judging.risks import drop_reported, find_risks_of_version
+from argosy._faults.check.judging.stand_ins import sort_doubts
 from argosy._faults.check.logbook import Logbook, Role, Version
 from argosy._faults.check.planning import WITHOUT_FAULTS
 from argosy._faults.check.result import CheckFinding, CheckResult, CheckRisk, Excused, ScenarioResult
@@ -57,6 +58,7 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
     found = list({Key.of_risk(each): each for each in found}.values())
     risks = drop_reported(found, [cause for each in records for one in each.attempt.findings for cause in one.causes])
     topology = versions[0].topology if versions else None
+    stand_ins = sort_doubts(logbook, policy)
     result = CheckResult(
         logbook.target,
         logbook.requests,
@@ -65,8 +67,9 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
         else {},
         [_build_scenario(logbook, each, policy) for each in records],
         _tabulate_needs(records),
-        doubts=list(coverage.list_doubts(logbook, records)),
-        not_covered=list(dict.fromkeys(coverage.list_gaps(logbook, records))),
+        doubts=[*stand_ins.open, *coverage.list_doubts(logbook, records)],
+        accepted_doubts=list(stand_ins.accepted),
+        not_covered=list(dict.fromkeys([*stand_ins.accepted.values(), *coverage.list_gaps(logbook, records)])),
         notes=list(dict.fromkeys(_list_notes(logbook, records))),
         unrestored=logbook.unrestored,
         started_s=logbook.started_s,
@@ -83,7 +86,7 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
         versions={each.name: _list_images(each) for each in logbook.versions},
         excused=_list_excused([each.attempt for each in every if each.planned == WITHOUT_FAULTS], policy),
     )
-    seen = [Spellings.of_risk(each) for each in found]
+    seen = [*map(Spellings.of_risk, found), *stand_ins.seen]
     for attempt in (each.attempt for each in records):
         seen += (Spellings.of_finding(attempt, each, key) for each in attempt.findings for key in each.by_key)
     is_complete = not result.doubts and all(each.outcome != "inconclusive" for each in result.scenarios)

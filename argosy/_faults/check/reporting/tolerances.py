@@ -24,6 +24,8 @@ def describe_condition(result: CheckResult, patches: Sequence[str]) -> str:
         name for each in findings if each.is_accepted and not each.is_known for name in each.names or [each.id]
     }:
         parts.append(pluralize(len(accepted), "accepted finding"))
+    if result.accepted_doubts:
+        parts.append(pluralize(len(result.accepted_doubts), "accepted doubt"))
     if result.is_strict and result.risks:  # Other checks pass with their risks anyway.
         parts.append(pluralize(len(result.risks), "accepted risk"))
     if any(each.allowance == SINGLETON for scenario in result.scenarios for each in scenario.excused):

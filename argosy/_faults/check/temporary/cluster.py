@@ -15,6 +15,7 @@ from argosy._base.cluster_environment import build_environment
 from argosy._base.files import atomic_file
 from argosy._base.tasks import background
 from argosy._faults.check.options import Installation
+from argosy._faults.check.temporary.stand_ins.addons import list_process_flags
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory
 from argosy._faults.check.temporary.stand_ins.nodes import Nodes, choose_nodes
 from argosy._faults.check.temporary.stand_ins.routes import list_addon_flags
@@ -45,7 +46,8 @@ class Shape:
     def choose(cls, inventory: Inventory) -> Shape:
         """Return the shape that suits some objects on this machine."""
         cpus, memory_bytes = parse_node_size(0, "", 1)
-        return cls(choose_nodes(inventory, int(cpus), memory_bytes), list_addon_flags(inventory))
+        flags = [*list_addon_flags(inventory), *list_process_flags(inventory)]
+        return cls(choose_nodes(inventory, int(cpus), memory_bytes), flags)
 
     def build_file(self, mounts: Sequence[JsonObject]) -> JsonObject:
         """Return the cluster's configuration."""

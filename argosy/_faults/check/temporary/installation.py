@@ -237,13 +237,13 @@ class Installed:
         self.upgrades = [sources.build_command("upgrade", each) for each in charts]
         if charts and (self._installation.patches or any(each.is_argo for each in charts)):
             self.helm = sources.helm.prepare_program(is_argo=any(each.is_argo for each in charts))
-        logbook.not_covered += providing.list_gaps(sources.inventory, provided)
+        logbook.not_covered += [*providing.list_gaps(sources.inventory, provided), *installer.gaps]
         if others := [
             f"{name}/{name_object(obj)}" for name, obj in sources.list_workloads() if name != self.namespace
         ]:
             logbook.not_covered.append(f"{', '.join(others)}: the check targets only the namespace {self.namespace}")
         doubts = providing.list_doubts(sources.inventory, provided)
-        logbook.doubts += doubts
+        logbook.stand_in_doubts += doubts
         if not self.targets:
             raise NoPods if doubts else FaultError(self._describe_emptiness())
 

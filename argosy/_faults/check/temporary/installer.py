@@ -8,11 +8,12 @@ from typing import Final
 
 from argosy._base.errors import UserError
 from argosy._base.tasks import background
-from argosy._faults.check.temporary import argo, hooks
+from argosy._faults.check.temporary import argo, hooks, scalers
 from argosy._faults.check.temporary.cluster import Shape, TemporaryCluster
 from argosy._faults.check.temporary.providing import Provider
 from argosy._faults.check.temporary.settling import Settling
 from argosy._faults.check.temporary.sources import Part, Sources
+from argosy._faults.check.temporary.stand_ins.addons import KEDA_GROUP, needs_addon
 from argosy._faults.check.temporary.stand_ins.inventory import BUILTIN_GROUPS, Inventory, group_of
 from argosy._faults.check.temporary.stand_ins.lacks import Lack
 from argosy._faults.check.temporary.vetting import Vetting
@@ -47,6 +48,8 @@ class Installer:
         self.settling = Settling(cluster, client, self.provider, patience_s)
         self.has_begun = False
         """Whether anything of the application may be in the cluster."""
+        self.gaps: list[str] = []
+        """What the check cannot cover of the autoscalers that are installed."""
 
     async def install(self, shape: Shape, *, may_restart: bool) -> None:
         """Install all parts. If `may_restart`, raises WrongShape unless the cluster suits them."""
@@ -109,12 +112,15 @@ class Installer:
 
     async def deploy(self, part: Part, verb: str, *flags: str) -> None:
         """Apply a part, or have Helm `install` or `upgrade` it."""
-        if not part.chart:
+        if has_keda := needs_addon(self._sources.inventory, KEDA_GROUP):
+            await scalers.allow_secrets(self._client)
+        if part.chart:
+            command = self._sources.build_command(verb, part)
+            await self._cluster.run(f"{verb} {part.chart.source.location}", *command, *flags)
+        else:
             await self._apply(part.manifests)
-            return
-        await self._cluster.run(
-            f"{verb} {part.chart.source.location}", *self._sources.build_command(verb, part), *flags
-        )
+        if has_keda and any(each["kind"] in ("ScaledObject", "ScaledJob") for each in part.objects):
+            self.gaps = await scalers.steer(self._client)
 
     async def _install_part(self, part: Part) -> None:
         has_hooks = part.chart and not part.is_argo and any(map(hooks.is_held_back, part.objects))

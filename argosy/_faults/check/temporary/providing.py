@@ -8,10 +8,11 @@ from typing import Final
 
 from argosy._base.host import real_host
 from argosy._faults.check.temporary.sources import Part
-from argosy._faults.check.temporary.stand_ins import kinds, routes
+from argosy._faults.check.temporary.stand_ins import addons, kinds, routes
 from argosy._faults.check.temporary.stand_ins.catalog import list_stand_ins
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, name_object
 from argosy._faults.check.temporary.stand_ins.nodes import Nodes
+from argosy._faults.engine.evidence import Cause
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.helm_hooks import list_hook_events
@@ -130,13 +131,14 @@ def list_gaps(inventory: Inventory, provided: Sequence[StandIn]) -> Iterator[str
     if idle := [name_object(each) for each in kinds.list_idle(inventory, provided) if not kinds.runs_pods(each)]:
         more = f" and {len(idle) - MAX_NAMED} more" if len(idle) > MAX_NAMED else ""
         yield f"{', '.join(idle[:MAX_NAMED])}{more}: no controller acts on {'them' if idle[1:] else 'it'}"
+    if addons.needs_addon(inventory, addons.VPA_GROUP):
+        for each in inventory.select("VerticalPodAutoscaler"):
+            yield f"the evictions by {name_object(each)}: it only sizes new pods here"
     yield from routes.list_differences(inventory)
 
 
-def list_doubts(inventory: Inventory, provided: Sequence[StandIn]) -> list[str]:
+def list_doubts(inventory: Inventory, provided: Sequence[StandIn]) -> list[Cause]:
     """Return a doubt for each workload that only a missing operator would have created."""
     return [
-        kinds.describe_missing_operator(each)
-        for each in kinds.list_idle(inventory, provided)
-        if kinds.runs_pods(each)
+        kinds.doubt_missing_operator(each) for each in kinds.list_idle(inventory, provided) if kinds.runs_pods(each)
     ]

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Final
 
 from argosy._faults.check.judging.acceptance import Policy, Spellings
-from argosy._faults.check.judging.keys import Key
 from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.options import Installation
 from argosy._faults.check.options.provided import KINDS
@@ -62,8 +61,7 @@ class Vetting:
             raise NoPods
 
     def _is_accepted(self, defect: Cause) -> bool:
-        key = Key(defect.rule, defect.workload)
-        return bool(self._policy.find(Spellings(key, frozenset([str(key).lower()]))))
+        return bool(self._policy.find(Spellings.of_objects(defect)))
 
 
 def list_certain_lacks(sources: Sources, installation: Installation, pending: Sequence[Part]) -> list[Lack]:

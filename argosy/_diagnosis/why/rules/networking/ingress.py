@@ -26,12 +26,11 @@ from argosy._diagnosis.why.rules.phrases import (
     suggest_names,
 )
 from argosy._diagnosis.why.snapshot import Snapshot, last_event_timestamp, to_unix_seconds
+from argosy._kube.kinds.networking.ingress_actions import is_action
 from argosy._kube.kinds.networking.ingress_ownership import CONTROLLER_NAME, LEGACY_CLASS_NAME
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
-ACTION_PORT: Final = "use-annotation"
-"""The port with which a backend names an action of the AWS Load Balancer Controller instead of a Service."""
 _DIRECTLY_CHECKED_PREFIXES: Final = ("service ", "there is no service ", "TLS secret ")
 """The controller's events about other objects. They outlast the fix, so those objects are checked directly."""
 
@@ -80,8 +79,7 @@ def _diagnose_backends(
         seen.append(backend)
         service = backend.get("service") or {}
         name = (service or backend.get("resource") or {}).get("name", "")
-        is_action = (service.get("port") or {}).get("name") == ACTION_PORT
-        if not service or (is_action and controller in (Controller.ALB, Controller.UNKNOWN)):
+        if not service or (is_action(backend) and controller in (Controller.ALB, Controller.UNKNOWN)):
             unchecked.append(f"the meaning of backend {name} depends on its controller")
         else:
             found += _diagnose_backend(snapshot, ingress, controller, f"{path}/service", service)

@@ -104,3 +104,10 @@ def name_object(obj: JsonObject) -> str:
 def count_replicas(workload: JsonObject) -> int:
     """Return how many pods a workload asks for, or 1 if it does not say."""
     return int(dig(workload, "spec", "replicas", default=1))
+
+
+def count_min_replicas(scaler: JsonObject) -> int:
+    """Return the least number of pods that an HPA or a ScaledObject keeps while there is work."""
+    if scaler.get("kind") == "HorizontalPodAutoscaler":
+        return int(dig(scaler, "spec", "minReplicas", default=1))
+    return int(dig(scaler, "spec", "minReplicaCount", default=0))

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Collection, Iterator, Sequence
-from typing import Any, Final
+from typing import Final
 
 from argosy._faults.check.temporary.stand_ins.inventory import (
     BUILTIN_GROUPS,
@@ -12,20 +12,14 @@ from argosy._faults.check.temporary.stand_ins.inventory import (
     group_of,
     name_object,
 )
+from argosy._faults.check.temporary.stand_ins.operators import KINDS_WITH_PODS
+from argosy._faults.engine.evidence import Cause
 from argosy._faults.manifests.fields import dig
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
 CRD: Final = "CustomResourceDefinition"
 GroupKind = tuple[str, str]
-MAX_DEPTH: Final = 4
-_POD_FIELDS: Final = (
-    *("replicas", "replicaCount", "instances", "numberOfInstances", "members", "nodeSets", "clusterSize"),
-    *("image", "imageName", "containers", "podTemplate", "workloadRef"),
-)
-"""The fields of a custom resource which show that its operator runs pods for it."""
-_WITHOUT_PODS: Final = ("external-secrets.io", "bitnami.com", "kyverno.io", "autoscaling.k8s.io", "istio.io")
-"""The groups whose objects may hold such fields as mere data."""
 _SCHEMA: Final = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
 
 
@@ -74,21 +68,12 @@ def list_idle(inventory: Inventory, provided: Sequence[StandIn]) -> list[JsonObj
 
 
 def runs_pods(obj: JsonObject) -> bool:
-    """Return whether a custom resource asks its operator for pods."""
-    return not group_of(obj).endswith(_WITHOUT_PODS) and _has_pod_field(obj.get("spec"), MAX_DEPTH)
+    """Return whether a custom resource is known to ask its operator for pods."""
+    return (group_of(obj), obj["kind"]) in KINDS_WITH_PODS
 
 
-def describe_missing_operator(obj: JsonObject) -> str:
+def doubt_missing_operator(obj: JsonObject) -> Cause:
     """Return the doubt about a custom resource whose pods were never created."""
-    return (
-        f"{name_object(obj)} got no pods, because nothing acts on {group_of(obj)}; "
-        "pass its operator's chart with an earlier -f, or replace it by a workload"
-    )
-
-
-def _has_pod_field(value: Any, depth: int) -> bool:
-    if isinstance(value, list):
-        return any(_has_pod_field(each, depth) for each in value)
-    if not isinstance(value, dict) or not depth:
-        return False
-    return any(key in _POD_FIELDS or _has_pod_field(each, depth - 1) for key, each in value.items())
+    text = f"{name_object(obj)} got no pods, because nothing acts on {group_of(obj)}"
+    advice = "pass its operator's chart with an earlier -f, or replace it by a workload"
+    return Cause("no-operator", name_object(obj), text, advice)

@@ -8,8 +8,13 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy._base.well_known import HOSTNAME_LABEL, ZONE_LABEL
-from argosy._faults.check.temporary.stand_ins.inventory import Inventory, count_replicas, name_object
-from argosy._faults.manifests.fields import dig
+from argosy._faults.check.temporary.stand_ins.inventory import (
+    Inventory,
+    count_min_replicas,
+    count_replicas,
+    name_object,
+)
+from argosy._faults.manifests.fields import SCALER_KINDS, dig
 from argosy._faults.manifests.placement import Placement, read_placement, solve
 from argosy._kube.objects import meta, quantity
 from argosy._kube.objects.types import JsonObject
@@ -66,11 +71,11 @@ def choose_nodes(inventory: Inventory, cpus: int, memory_bytes: int) -> Nodes:
     ]
     for index, term in terms.items():
         workload, spec, _ = workloads[index]
-        _add_nodes(nodes, term, _count_needed(workload, spec), pools, zones, keys)
+        _add_nodes(nodes, term, _count_needed(_count_pods(inventory, workload), spec), pools, zones, keys)
     nodes = nodes[:MAX_NODES]
     total = Counter[str]()
     for workload, _, placement in workloads:
-        count = max(count_replicas(workload), _find_min_replicas(inventory, workload))
+        count = _count_pods(inventory, workload)
         total.update({name: amount * count for name, amount in placement.requests.items()})
     # A rollout doubles the pods at worst, and a third of the nodes may have to take all of them.
     real = {"cpu": cpus * 1000, "memory": memory_bytes // len(nodes)}
@@ -147,13 +152,14 @@ def _add_nodes(
     nodes += [_label(pool, next(places), topology_keys) for _ in range(count - suiting)]
 
 
-def _count_needed(workload: JsonObject, spec: JsonObject) -> int:
+def _count_needed(pods: int, spec: JsonObject) -> int:
     """Return how many nodes a workload needs, with one to spare for a drain and for pods that must be apart."""
     is_apart = dig(spec, "affinity", "podAntiAffinity", REQUIRED_FIELD)
-    return min(MAX_APART, count_replicas(workload) + 1) if is_apart else 2
+    return min(MAX_APART, pods + 1) if is_apart else 2
 
 
-def _find_min_replicas(inventory: Inventory, workload: JsonObject) -> int:
-    scalers = inventory.select("HorizontalPodAutoscaler")
+def _count_pods(inventory: Inventory, workload: JsonObject) -> int:
+    """Return how many pods a workload has once its autoscaler has acted."""
+    scalers = inventory.select(*SCALER_KINDS)
     own = (each for each in scalers if dig(each, "spec", "scaleTargetRef", "name") == meta.name(workload))
-    return max((dig(each, "spec", "minReplicas", default=1) for each in own), default=0)
+    return max([count_replicas(workload), *map(count_min_replicas, own)])

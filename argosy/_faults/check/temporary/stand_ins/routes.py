@@ -4,13 +4,15 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, group_of, name_object
-from argosy._faults.check.temporary.stand_ins.kinds import CRD, read_defined_kind
+from argosy._faults.check.temporary.stand_ins.addons import needs_addon
+from argosy._faults.check.temporary.stand_ins.inventory import Inventory, Reference, StandIn, name_object
 from argosy._faults.manifests.fields import dig
 from argosy._kube.kinds.networking import ingress_ownership
 from argosy._kube.kinds.networking.ingress import CLASS_ANNOTATION
+from argosy._kube.kinds.networking.ingress_actions import ALB_PREFIX
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
+from argosy.control_plane.ingress import stand_in
 from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
 from argosy.control_plane.ingress.annotations.supported import SUPPORT_BY_ANNOTATION, SupportLevel
 from argosy.control_plane.ingress.gateway import names as gateway
@@ -29,9 +31,8 @@ def list_addon_flags(inventory: Inventory) -> list[str]:
     has_ingress = any(
         inventory.lacks(_find_class(each) or Reference("IngressClass", OWN_CLASS)) for each in ingresses
     )
-    has_own_api = any(read_defined_kind(each)[0] == gateway.GROUP for each in inventory.select(CRD))
-    has_gateway = any(group_of(each) == gateway.GROUP for each in inventory.objects) and not has_own_api
-    return [flag for flag, is_needed in (("--ingress", has_ingress), ("--gateway", has_gateway)) if is_needed]
+    flags = ["--ingress", f"--flag=ingress:{stand_in.FLAG}"] if has_ingress else []
+    return [*flags, "--gateway"] if needs_addon(inventory, gateway.GROUP) else flags
 
 
 def provide_routes(inventory: Inventory) -> Iterator[StandIn]:
@@ -40,7 +41,7 @@ def provide_routes(inventory: Inventory) -> Iterator[StandIn]:
         if inventory.lacks(reference):
             spec = {"controller": ingress_ownership.CONTROLLER_NAME}
             yield StandIn.build("networking.k8s.io/v1", reference, _BY_NGINX, spec=spec)
-    if "--gateway" not in list_addon_flags(inventory):
+    if not needs_addon(inventory, gateway.GROUP):
         return
     missing = _list_missing_gateways(inventory)
     names = [dig(each, "spec", "gatewayClassName", default="") for each in inventory.select("Gateway")]
@@ -90,6 +91,8 @@ def list_differences(inventory: Inventory) -> Iterator[str]:
         annotations = dig(ingress, "metadata", "annotations", default={})
         if lost := [key for key, value in annotations.items() if _is_lost(str(key), str(value))]:
             yield f"{', '.join(lost)} of {name_object(ingress)}, which the stand-in ignores"
+        if actions := [str(key) for key in annotations if str(key).startswith(f"{ALB_PREFIX}actions.")]:
+            yield f"{', '.join(actions)} of {name_object(ingress)}: the stand-in only forwards, and to one Service"
     for each in inventory.select("Gateway", group=gateway.GROUP):
         name = dig(each, "spec", "gatewayClassName", default="")
         if OWN_CLASS not in name and inventory.lacks(Reference("GatewayClass", name)):
@@ -103,6 +106,8 @@ def list_differences(inventory: Inventory) -> Iterator[str]:
 
 
 def _is_lost(key: str, value: str) -> bool:
+    if stand_in.is_left_out(key):
+        return True
     is_ours = key.startswith(ANNOTATION_PREFIX)
     if is_ours and SUPPORT_BY_ANNOTATION.get(key.removeprefix(ANNOTATION_PREFIX)) is SupportLevel.SUPPORTED:
         return False

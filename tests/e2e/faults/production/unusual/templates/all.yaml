@@ -36,7 +36,7 @@ items:
   - apiVersion: kafka.strimzi.io/v1
     kind: KafkaTopic
     metadata: {name: orders}
-    spec: {partitions: 6}
+    spec: {partitions: 6, replicas: 3}
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -2,6 +2,7 @@
 
 import base64
 import random
+from dataclasses import replace
 
 import pytest
 from cryptography import x509
@@ -9,9 +10,13 @@ from cryptography import x509
 from argosy._base import yaml_io
 from argosy._base.host import real_host
 from argosy._base.well_known import HOSTNAME_LABEL, ZONE_LABEL
+from argosy._faults.check.judging.acceptance import Acceptance, Policy
+from argosy._faults.check.judging.conclusion import conclude
+from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.temporary import providing
 from argosy._faults.check.temporary.cluster import Shape
 from argosy._faults.check.temporary.diagnosis import list_used
+from argosy._faults.check.temporary.scalers import choose_annotations
 from argosy._faults.check.temporary.stand_ins.catalog import list_stand_ins
 from argosy._faults.check.temporary.stand_ins.inventory import Inventory, StandIn
 from argosy._faults.check.temporary.stand_ins.lacks import find_lacks, list_missing_keys
@@ -19,6 +24,7 @@ from argosy._faults.check.temporary.stand_ins.nodes import choose_nodes
 from argosy._faults.check.temporary.stand_ins.oversized import find_oversized
 from argosy._kube.kinds.networking.ingress_ownership import should_serve_ingress
 from argosy._kube.scheduling.node_affinity import REQUIRED_FIELD, node_matches_pod
+from argosy.deploy.startup.settings.process_flags import parse_process_flags
 
 GIB = 1 << 30
 
@@ -65,15 +71,62 @@ def test_only_a_custom_kind_that_nobody_defines_gets_a_crd() -> None:
 def test_pods_that_only_a_missing_operator_would_create_are_a_doubt() -> None:
     objects = [
         obj("monitoring.coreos.com/v1", "PodMonitor", spec={"podMetricsEndpoints": [{"port": "metrics"}]}),
-        obj("keda.sh/v1alpha1", "ScaledObject", spec={"minReplicaCount": 2}),
+        obj("kafka.strimzi.io/v1", "KafkaTopic", spec={"replicas": 3}),
         obj("postgresql.cnpg.io/v1", "Cluster", "db", spec={"instances": 3}),
         obj("argoproj.io/v1alpha1", "Rollout", spec={"template": {"spec": {"containers": []}}}),
     ]
     inventory, provided = Inventory(objects, "shop"), list(provide(*objects).values())
-    assert [each.split()[0] for each in providing.list_doubts(inventory, provided)] == ["cluster/db", "rollout/web"]
+    assert [each.workload for each in providing.list_doubts(inventory, provided)] == ["cluster/db", "rollout/web"]
     assert list(providing.list_gaps(inventory, provided)) == [
-        "podmonitor/web, scaledobject/web: no controller acts on them"
+        "podmonitor/web, kafkatopic/web: no controller acts on them"
     ]
+
+
+def test_a_doubt_about_a_stand_in_names_what_accepts_it() -> None:
+    objects = [obj("postgresql.cnpg.io/v1", "Cluster", "db")]
+    doubts = providing.list_doubts(Inventory(objects, "shop"), list(provide(*objects).values()))
+    logbook, entry = Logbook("shop", stand_in_doubts=doubts * 2), Acceptance("no-operator cluster/db", "Unused.", "a")
+    first, *others = conclude(logbook, Policy()).result.doubts
+    assert first.endswith("pass --accept 'no-operator cluster/db'") and "cluster/db" not in str(others)
+    result = conclude(logbook, Policy([entry])).result
+    assert "cluster/db" not in str(result.doubts) and result.accepted_doubts == [entry.finding]
+    assert result.not_covered[0].endswith("postgresql.cnpg.io (accepted: Unused)")
+    assert "cluster/db" in conclude(logbook, Policy([replace(entry, is_expired=True)])).result.doubts[0]
+
+
+def test_argosys_own_add_ons_act_on_their_kinds_unless_the_user_brings_the_crds() -> None:
+    groups = ("keda.sh", "scaling.argosy.io", "snapshot.storage.k8s.io", "autoscaling.k8s.io")
+    objects = [obj(f"{each}/v1", "Any") for each in groups]
+    flags = [each.removeprefix("--flag=") for each in Shape.choose(Inventory(objects, "shop")).addon_flags]
+    assert "--keda-scaling" in parse_process_flags(flags)["autoscaler"] and len(flags) == 5
+    own = obj("apiextensions.k8s.io/v1", "CustomResourceDefinition", spec={"group": "keda.sh"})
+    assert Shape.choose(Inventory([objects[0], own], "shop")).addon_flags == []
+
+
+def test_nodes_are_chosen_for_an_autoscalers_minimum() -> None:
+    scaled = obj("keda.sh/v1alpha1", "ScaledObject", spec={"scaleTargetRef": {"name": "web"}, "minReplicaCount": 6})
+    assert len(choose_nodes(Inventory([deployment(APART, replicas=1), scaled], ""), 2, GIB).labels) == 7
+
+
+@pytest.mark.parametrize(
+    ("spec", "status", "steering"),
+    [
+        ({"minReplicaCount": 3}, {"conditions": [{"type": "Ready", "reason": "TriggerError"}]}, {}),
+        ({}, {}, {"force-activation": "true"}),
+        ({"minReplicaCount": 3, "idleReplicaCount": 0}, {}, {"force-activation": "true"}),
+        ({"minReplicaCount": 3}, {"health": {"a": {"numberOfFailures": 1}}}, {"paused-replicas": "3"}),
+        (
+            {},
+            {"conditions": [{"type": "Ready", "reason": "ScaledObjectCheckFailed", "message": "unsupported"}]},
+            {"paused-replicas": "1"},
+        ),
+    ],
+)
+def test_keda_is_steered_only_if_it_would_leave_the_minimum(spec: dict, status: dict, steering: dict) -> None:
+    scaled = obj("keda.sh/v1alpha1", "ScaledObject", spec=spec, status=status)
+    scaled["metadata"]["annotations"] = chosen = choose_annotations(scaled)
+    assert {key.split("/")[1]: value for key, value in chosen.items() if "keda.sh" in key} == steering
+    assert choose_annotations(scaled) == {}
 
 
 USES_CONTENTS = """
@@ -132,9 +185,15 @@ def test_a_route_names_the_retries_and_timeouts_that_it_has_lost() -> None:
     ]
 
 
+def test_a_route_names_the_snippets_and_actions_that_it_has_lost() -> None:
+    names = "nginx.ingress.kubernetes.io/configuration-snippet", "alb.ingress.kubernetes.io/actions.closed"
+    gaps = providing.list_gaps(Inventory([ingress(dict.fromkeys(names, "a"))], "shop"), [])
+    assert tuple(each.split()[0] for each in gaps) == names
+
+
 def test_an_application_with_its_own_ingress_class_gets_no_add_on() -> None:
     route, own = ingress(ingressClassName="nginx"), obj("networking.k8s.io/v1", "IngressClass", "nginx")
-    assert Shape.choose(Inventory([route], "shop")).addon_flags == ["--ingress"]
+    assert Shape.choose(Inventory([route], "shop")).addon_flags == ["--ingress", "--flag=ingress:--stand-in"]
     assert Shape.choose(Inventory([route, own], "shop")).addon_flags == []
 
 
