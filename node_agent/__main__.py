@@ -5,6 +5,7 @@ node's PID 1, announces a node shutdown, so the pods are terminated first.
 """
 
 import asyncio
+import functools
 import os
 import signal
 import sys
@@ -50,6 +51,7 @@ from argosy.node_agent.observation.facts_socket import serve_facts
 from argosy.node_agent.observation.inspector import NodeInspector
 from argosy.node_agent.observation.observer import PodNetworkObserver
 from argosy.node_agent.observation.trace.manager import TraceManager
+from argosy.node_agent.observation.usage import report_with_usage
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.images.docker_config import DockerConfigKeyring
 from argosy.node_agent.pod.images.pull_records import FileCheckpointStore
@@ -236,7 +238,7 @@ async def main(config: Config) -> None:
             health=health,
             shims=ContainerdShims(config.runtime_endpoint),
             checkpoints=ContainerCheckpoints(runtime, config.root_dir, host.clock),
-            report_facts=agent.report_facts,
+            report_facts=functools.partial(report_with_usage, agent.report_facts, cgroups, agent.pods.workers),
         )
         jobs.append(_serve(server, certificates))
     if machine.tracer is not None:

@@ -128,6 +128,22 @@ class ContainerFacts:
 
 
 @dataclass(frozen=True)
+class Usage:
+    """What a running container uses now."""
+
+    run: str
+    """The container's ID."""
+    anonymous_bytes: int
+    mapped_bytes: int
+    """How much private memory its processes have mapped for writing, whether they have touched it or not."""
+    threads: int
+    descriptors: int
+    """Those of the process that has the most."""
+    descriptor_limit: int
+    """That process's soft limit, or 0 if it has none."""
+
+
+@dataclass(frozen=True)
 class PodFacts:
     """A kubelet's facts about one pod. Connections and lookups outlive containers, and the latest come first."""
 
@@ -149,6 +165,8 @@ class PodFacts:
     """The facts about those containers of which there are any, by name."""
     refusals: tuple[Refusals, ...] = ()
     """The requests for which the pod still lacks the permission. The API server adds them."""
+    usage: dict[str, Usage] = field(default_factory=dict, compare=False)
+    """By the name of each running container, if the node can measure it."""
 
     @classmethod
     def unavailable(cls, reason: str) -> PodFacts:

@@ -27,7 +27,11 @@ No mistake aims at it yet, or its mistake is explained by a more exact rule:
   - cause slow-pre-stop
   - cause starts-more-slowly
   - cause volume-is-dropped
+  - harm needless-outage
+  - judge leaks.judge_leaks
+  - judge needless_outages.judge_needless_outages
   - judge release_upgrade.judge_tests
   - judge without_faults.judge_start
+  - symptom needless-outage
   - symptom stall
   - symptom unready

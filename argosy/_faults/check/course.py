@@ -132,6 +132,7 @@ class Course:
             targets_all=not options.targets,
             may_lose_nodes=not options.only
             or any(each.scenario.subject is Subject.PLACE for each in options.selection),
+            names_requests=bool(options.requests),
             rate=options.rate,
             upgrades=installed.upgrades if installed else (),
             deployer=installed.deployer if installed else None,
@@ -142,6 +143,7 @@ class Course:
         targets = installed.targets if installed else options.targets
         namespaces = installed.namespaces if installed else ()
         bench = await open_bench(stack, settings, targets, steps, logbook, stop, progress, namespaces)
+        bench.usage.examined = self.shared.examined
         begun_s = self.shared.logbook.started_s if installed else bench.now()
         sent = fill_requests(options, installed.values) if installed else options
         wishes = Wishes(sent.parsed_requests, bool(sent.requests), sent.headers, sent.optional, sent.singletons)

@@ -22,6 +22,7 @@ from argosy._faults.engine.judges.requests import is_quiet, list_failed
 from argosy._faults.engine.lapses import Handle as Handle
 from argosy._faults.engine.lapses import find_early_end, find_lapse
 from argosy._faults.engine.traffic.sending import Sending
+from argosy._faults.engine.usage_log import UsageLog
 from argosy._faults.injection import Injection
 from argosy._faults.report.progress import Progress
 from argosy._kube.objects import meta
@@ -61,6 +62,8 @@ class Settings:
     """Whether all that was installed is the target, because the user has named no part of it."""
     may_lose_nodes: bool = True
     """Whether a scenario may be planned that disturbs a whole node."""
+    names_requests: bool = True
+    """Whether the user has chosen the requests."""
     rate: float = 10.0
     """The requests per second."""
     upgrades: Sequence[Sequence[str]] = field(default=(), repr=False)
@@ -83,6 +86,7 @@ class Bench:
     stop: Interrupt
     progress: Progress
     topology: Topology = field(default_factory=Topology)
+    usage: UsageLog = field(default_factory=UsageLog)
     calm_s: float = 0.0
     """Since when nothing has disturbed the application."""
     lingering: contextlib.AsyncExitStack = field(default_factory=contextlib.AsyncExitStack)
@@ -234,9 +238,10 @@ class Bench:
         """
         handles: list[Handle] = []
         try:
-            for fault in faults:
-                handles.append(await asyncio.to_thread(fault))
-            yield handles
+            with self.usage.mark_fault(self.now):
+                for fault in faults:
+                    handles.append(await asyncio.to_thread(fault))
+                yield handles
             for handle in handles:
                 await _report(find_early_end, handle)
         finally:

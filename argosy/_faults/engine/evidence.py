@@ -87,6 +87,8 @@ class Symptom(StrEnum):
     """The application no longer works with a dependency whose pods were replaced."""
     NEEDS_OPTIONAL = "needs-optional"
     """Requests failed without a dependency that the user marked as optional."""
+    NEEDLESS_OUTAGE = "needless-outage"
+    """No pod was ready without a dependency, although one served every request that was sent straight to it."""
     NOT_SERVING = "not-serving"
     """Pods that started while a dependency was down did not serve after its return."""
     STALL = "stall"
@@ -268,6 +270,10 @@ class Evidence:
     """Why `helm test` failed afterwards, by each release that had passed it before."""
     new_lines: Sequence[LogLine] = ()
     """What the pods logged for the first time, if the scenario has made a new version."""
+    direct: Sequence[Request] = ()
+    """The requests that went straight to a pod during the fault, because none of its workload was ready."""
+    has_guessed_requests: bool = False
+    """Whether the check has chosen those itself."""
     own: Any = None
     """What only this scenario observes, in the type that its `Scenario.facts` names. Read it with `read_own`."""
 

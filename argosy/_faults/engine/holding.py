@@ -17,6 +17,7 @@ from argosy._faults.engine.application.patience import MAX_BACKOFF_S
 from argosy._faults.engine.bench import FAULT_EXPIRY_S, Bench, Handle
 from argosy._faults.engine.evidence import Dependency, Evidence
 from argosy._faults.engine.learnt import Lesson
+from argosy._faults.engine.unready_pods import try_unready_pods
 from argosy._kube.objects import conditions, meta
 from argosy._kube.objects.types import JsonObject
 
@@ -117,6 +118,8 @@ async def hold_outage(
         kinds = ("liveness", "readiness") if is_optional else ("liveness",)
         await _await_probes(bench, evidence, pods, max(least_s, choose_length_s(bench, evidence, usual_s)), kinds)
         await bench.read_facts(evidence)
+        if evidence.outage.hinders_calls:
+            await try_unready_pods(bench, evidence)
         evidence.healed_s = bench.now()
     evidence.text += f" for {evidence.healed_s - begun_s:.0f} s"
     evidence.has_recovered = await bench.recover(bench.now())

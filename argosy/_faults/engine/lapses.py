@@ -1,6 +1,6 @@
 """Heals a scenario's fault, and finds out whether it was in effect until then. Otherwise, a pass proves nothing."""
 
-from argosy._faults.engine.traffic.sending import Burst
+from argosy._faults.engine.traffic.sending import Burst, Reads
 from argosy._faults.injection import Injected
 from argosy._kube.objects import meta
 from argosy._kube.objects.chaos import pod_faults
@@ -8,7 +8,7 @@ from argosy._kube.objects.chaos.lapses import describe_lapses, describe_warnings
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.pods.injected import InjectedPodFault
 
-Handle = InjectedPodFault | Injected | Burst
+Handle = InjectedPodFault | Injected | Burst | Reads
 
 
 def find_early_end(handle: Handle) -> str | None:

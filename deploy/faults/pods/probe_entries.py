@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from argosy._kube.kinds.networking import ingress_actions
@@ -28,6 +28,8 @@ class Entry:
     path: str
     is_exact: bool
     services: tuple[str, ...]
+    service_ports: tuple[int | str, ...] = field(default=(), compare=False)
+    """The number or name of the port of each of them."""
 
     def matches_host(self, host: str) -> bool:
         return host.endswith(self.host[1:]) if self.host.startswith("*") else self.host in ("", host)
@@ -85,6 +87,7 @@ def read_ingress(ingress: JsonObject) -> Iterator[Entry]:
                     str(item.get("path") or "/"),
                     item.get("pathType") == "Exact",
                     tuple(f"{namespace}/{each['name']}" for each in services),
+                    tuple(next(filter(None, (each.get("port") or {}).values()), 0) for each in services),
                 )
 
 
@@ -98,12 +101,14 @@ def read_http_route(route: JsonObject, gateways: Iterable[JsonObject]) -> Iterat
             scheme, port = listener["protocol"].lower(), listener["port"]
             for host in _intersect_hosts(spec.get("hostnames") or (), listener.get("hostname") or ""):
                 for rule in spec.get("rules") or ():
-                    backends = (each for each in rule.get("backendRefs") or () if each.get("weight") != 0)
+                    backends = [each for each in rule.get("backendRefs") or () if each.get("weight") != 0]
+                    ports = tuple(each.get("port") or 0 for each in backends)
                     services = tuple(f"{each.get('namespace') or namespace}/{each['name']}" for each in backends)
                     for match in rule.get("matches") or _NOTHING:
                         path = match.get("path") or {}
                         is_exact = path.get("type") == "Exact"
-                        yield Entry(owners, address, scheme, port, host, path.get("value") or "/", is_exact, services)
+                        value = path.get("value") or "/"
+                        yield Entry(owners, address, scheme, port, host, value, is_exact, services, ports)
 
 
 def _find_listeners(route: JsonObject, gateway: JsonObject) -> Iterator[JsonObject]:

@@ -43,6 +43,8 @@ class ProbeRequest:
     """The texts that the body of each response must have."""
     descriptors: tuple[bytes, ...] = field(default=(), repr=False)
     """The encoded FileDescriptorSets in which to look for a gRPC method."""
+    pod: str = ""
+    """The `namespace/name` of a pod behind the target. If set, the request goes straight to it, ready or not."""
 
     def __str__(self) -> str:
         shown = self.shown_target

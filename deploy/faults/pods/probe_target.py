@@ -46,6 +46,8 @@ class Destination:
     port: int
     services: tuple[str, ...] = ()
     """The keys of the Services whose pods serve the requests, as far as they are known."""
+    service_ports: tuple[int | str, ...] = ()
+    """The number or name of the port of each, if a route leads to them."""
     service: JsonObject | None = None
     """The Service, if the probe connects to it directly."""
     pod: JsonObject | None = None
@@ -56,6 +58,32 @@ async def find_destination(
     client: Client, config: ClusterConfig | None, request: ProbeRequest, namespace: str
 ) -> Destination:
     """Resolve a probe's target. Raises FaultError if it does not exist, or is not served."""
+    found = await _find_target(client, config, request, namespace)
+    return await _lead_to_pod(client, found, request.pod) if request.pod and not found.pod else found
+
+
+async def _lead_to_pod(client: Client, to: Destination, key: str) -> Destination:
+    """Return where a Service or a route would send the request if it chose this pod. The URL keeps its host."""
+    pod = await get_object(client.pods, *reversed(meta.split_key(key)))
+    containers = (*meta.spec(pod)["containers"], *(meta.spec(pod).get("initContainers") or ()))
+    numbers = {each.get("name"): each["containerPort"] for one in containers for each in one.get("ports") or ()}
+    for name, wanted in zip(to.services, (to.port,) if to.service else to.service_ports, strict=False):
+        spec = meta.spec(await get_object(client.services, *reversed(meta.split_key(name))))
+        if not (selector := spec.get("selector")) or not selector.items() <= meta.labels(pod).items():
+            continue
+        for target in (
+            each["targetPort"] for each in spec.get("ports") or () if wanted in (each["port"], each.get("name"))
+        ):
+            port, address = numbers.get(target) if isinstance(target, str) else target, meta.status(pod).get("podIP")
+            if port and address:
+                # A route ends TLS.
+                return Destination(to.url if to.service else to.url._replace(scheme="http"), address, port, pod=pod)
+    raise FaultError(f"the request does not lead to a port of pod {key}")
+
+
+async def _find_target(
+    client: Client, config: ClusterConfig | None, request: ProbeRequest, namespace: str
+) -> Destination:
     kind, url = _parse(request.target)
     host, named_host = url.hostname or "", request.header("host").lower().partition(":")[0]
     if kind == "pod":
@@ -77,7 +105,7 @@ async def find_destination(
     if not kind and url.scheme != "tcp" and (service is None or domain.partition(".")[0] not in ("", "svc")):
         entries = [each for each in await list_entries(client) if each.host and each.address and _serves(each, url)]
         if entry := probe_entries.choose_entry(entries, host, url.path):
-            return Destination(url, entry.address, entry.port, entry.services)
+            return Destination(url, entry.address, entry.port, entry.services, entry.service_ports)
     if service is None:
         raise FaultError(f"{missing}{'' if kind else f', and no Ingress or HTTPRoute serves {host}'}")
     return _reach_service(request.shown_target, url, service)
@@ -152,10 +180,10 @@ async def _find_address(client: Client, config: ClusterConfig | None, url: Split
         own = [each for each in entries if each.owners[0].startswith("ingress/") and each.address]
         host = host.removesuffix(f".{local_domain(config)}")
         entry = probe_entries.choose_entry([each for each in own if each.scheme == url.scheme], host, url.path)
-        return Destination(url, entry.address, entry.port, entry.services) if entry else found
+        return Destination(url, entry.address, entry.port, entry.services, entry.service_ports) if entry else found
     there = [each for each in entries if (each.address, each.port) == (found.address, found.port)]
     if entry := probe_entries.choose_entry(there, host, url.path):
-        return replace(found, services=entry.services)
+        return replace(found, services=entry.services, service_ports=entry.service_ports)
     for service in (await client.services.list()).items:
         balancers = (meta.status(service).get("loadBalancer") or {}).get("ingress") or ()
         if found.address in (*(meta.spec(service).get("clusterIPs") or ()), *(item.get("ip") for item in balancers)):
@@ -184,7 +212,7 @@ async def _find_named_entry(
     host = host or entry.host.replace("*", "www", 1) or format_url_host(entry.address)
     netloc = host if entry.port == USUAL_PORTS[entry.scheme] else f"{host}:{entry.port}"
     url = url._replace(scheme=entry.scheme, netloc=netloc, path=url.path or entry.literal_path)
-    return Destination(url, entry.address, entry.port, entry.services)
+    return Destination(url, entry.address, entry.port, entry.services, entry.service_ports)
 
 
 def _explain_missing_address(config: ClusterConfig | None, entry: Entry, shown: str, namespace: str) -> str:

@@ -8,6 +8,7 @@ from argosy._faults.check.logbook import Logbook, Reason
 from argosy._faults.check.planning import Planned, selects
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.evidence import Category, Evidence
+from argosy._faults.engine.judges.leaks import LeakFacts, list_open_questions
 from argosy._faults.engine.judges.workers import list_thinned
 from argosy._faults.engine.learnt import Lesson
 from argosy._kube.objects import meta
@@ -49,6 +50,8 @@ def list_gaps(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
     used = {one.dependency for each in runs if each for one in each.exchanges if one.workload in each.workers}
     for name in sorted({each.dependency for each in list_lessons(records) if each.lesson is Lesson.UNNEEDED} - used):
         yield f"the requests that use {name}: its faults changed none that was sent"
+    for facts in (each.evidence.own for each in logbook.runs if each.evidence):
+        yield from list_open_questions(facts) if isinstance(facts, LeakFacts) else ()
     if logbook.is_finished:
         yield from list_untested(topology, records)
 

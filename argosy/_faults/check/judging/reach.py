@@ -11,13 +11,13 @@ from argosy._diagnosis.traffic.samples import Via, is_redirect
 from argosy._faults.engine.application.groups import Group, addresses_of, list_behind
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.evidence import Request
+from argosy._faults.engine.judges.readiness import has_health_path
 from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.pods.probe_entries import Entry
 
 MAX_NAMED: Final = 5
 OTHER_PROTOCOLS: Final = "or for another protocol than HTTP a client's command, as in --traffic 'COMMAND'"
-_HEALTH_PATH: Final = re.compile(r"/_?(health(z|y|-?check)?|ready|readyz|readiness|livez|liveness)(/\w*)?$")
 _HOST: Final = re.compile(r"(?:^|//|[@=,])([a-z][-a-z\d]*)(?=$|[:./,])")
 """Matches the first label of a host's name in an address or a URL."""
 
@@ -113,7 +113,7 @@ def _read_path(name: str) -> str:
 
 
 def _are_health_paths(requests: Collection[str], health_requests: Collection[str]) -> bool:
-    return all(name in health_requests or _HEALTH_PATH.search(_read_path(name)) for name in requests)
+    return all(name in health_requests or has_health_path(name) for name in requests)
 
 
 def _doubt_use(unused: Sequence[str]) -> list[str]:

@@ -98,7 +98,7 @@ def _restore(logbook: Logbook) -> None:
             scenario = run.planned.scenario
             evidence.outage = scenario.outage
             evidence.earlier = [each for at in run.earlier if (each := logbook.runs[at].evidence)]
-            if scenario.facts:
+            if scenario.facts and evidence.own is not None:
                 evidence.own = msgspec.convert(evidence.own, scenario.facts)
 
 

@@ -26,6 +26,7 @@ from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Category, Evidence, Request, Symptom
 from argosy._faults.engine.exchanges import find_exchanges
 from argosy._faults.engine.interrupt import Interrupted
+from argosy._faults.engine.judges.growth import Resource
 from argosy._faults.engine.judges.recovery import find_lost_data
 from argosy._faults.engine.judges.requests import MAX_QUIET_S, list_failed
 from argosy._faults.engine.learnt import Learnt
@@ -50,6 +51,8 @@ class Shared:
     """The confirmed failures that have a known cause, and did not occur in a period without faults."""
     earlier: list[int] = field(default_factory=list)
     """The runs on the manifests as they were installed, which excludes the trials of fixes."""
+    examined: set[tuple[str, Resource]] = field(default_factory=set)
+    """What a cluster has watched for a leak."""
 
 
 class Attempts:

@@ -11,6 +11,7 @@ from argosy._faults.engine.application.application import Application
 from argosy._faults.engine.application.observer import Observer
 from argosy._faults.engine.bench import Bench, Settings
 from argosy._faults.engine.changes.commands import Steps
+from argosy._faults.engine.gauges import start_gauges
 from argosy._faults.engine.interrupt import Interrupt
 from argosy._faults.engine.session import Session
 from argosy._faults.engine.traffic.interface import Pace
@@ -52,4 +53,5 @@ async def open_bench(
     bench = Bench(settings, application, observer, traffic, session.chaos, changes, Interrupt(stop.is_set), progress)
     # Nothing needs to be undone on a temporary cluster that is lost.
     stack.callback(lambda: setattr(logbook, "unrestored", []) if bench.is_lost else None)
+    start_gauges(bench, stack)
     return bench

@@ -43,6 +43,7 @@ def describe_harms(evidence: Evidence, harms: Sequence[Harm]) -> list[Failure]:
                     workload=workload,
                 )
             )
+    failures += [_describe_needless_outage(evidence, each) for each in take(Kind.NEEDLESS_OUTAGE)]
     for each in group(take(Kind.FAILED_JOB), lambda each: each.workload).values():
         failures.append(
             Failure(
@@ -70,6 +71,18 @@ def _describe_lost_data(evidence: Evidence, harm: Harm) -> Failure:
     text = f"the application reconnected but still fails, probably because {harm.text} has lost its data"
     failed = list_failed(evidence.list_sent(evidence.ended_s - MAX_QUIET_S))
     return Failure(Symptom.LOST_DATA, text, failed, is_lasting=True, workload=harm.workload)
+
+
+def _describe_needless_outage(evidence: Evidence, harm: Harm) -> Failure:
+    direct = [each for each in evidence.direct if each.pod == harm.pod]
+    names = {each.name for each in direct}
+    sent = [each for each in evidence.list_sent() if each.name in names]
+    text = (
+        f"{describe_losses(list_failed(sent), sent)}, because no pod of {harm.workload} was ready, "
+        f"although all {len(direct)} that went straight to one succeeded"
+    )
+    is_certain = evidence.outage.fails_at_once and not evidence.is_overloaded
+    return Failure(Symptom.NEEDLESS_OUTAGE, text, pods=[harm.pod], is_certain=is_certain, workload=harm.workload)
 
 
 def _describe_stuck(evidence: Evidence, harm: Harm) -> Failure:

@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import Final
 
 from argosy._diagnosis.pod_facts import PodFacts
+from argosy._faults.engine.account.needless_outages import is_only_risk, list_withheld
 from argosy._faults.engine.evidence import Category, Evidence, Exchange, Exit, FailedJob, PodTimeline, Request, Write
 from argosy._faults.engine.judges.durability import list_lost
 from argosy._faults.engine.judges.recovery import find_lost_data
@@ -34,6 +35,8 @@ class Kind(StrEnum):
     GRACE_KILL = "grace-kill"
     """A container got SIGKILL at the end of its pod's grace period."""
     UNREADY = "unready"
+    NEEDLESS_OUTAGE = "needless-outage"
+    """Readiness probes took all pods out of service, although they could serve every request."""
     FAILED_JOB = "failed-job"
     FAILED_TEST = "failed-test"
     """A chart no longer passed its own tests."""
@@ -179,6 +182,8 @@ def _list_results(evidence: Evidence) -> Iterator[Harm]:
     at_s = evidence.ended_s
     for write in list_lost(evidence.writes):
         yield Harm(Kind.LOST_KEY, write.done, at_s, write.request.pod, detail=write)
+    for pod in (each for each in list_withheld(evidence) if not is_only_risk(evidence, each)):
+        yield Harm(Kind.NEEDLESS_OUTAGE, evidence.fault_s, evidence.healed_s, pod.name, pod.workload)
     if evidence.stuck:
         yield Harm(Kind.STUCK, evidence.fault_s, at_s, text=evidence.stuck)
     for release, text in evidence.failed_tests.items():

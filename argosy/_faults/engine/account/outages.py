@@ -6,6 +6,7 @@ from typing import Final
 from argosy._faults.engine.account import scope
 from argosy._faults.engine.account.allowances import Allowance, Rule
 from argosy._faults.engine.account.harms import REQUESTS, SLACK_S, Kind
+from argosy._faults.engine.account.needless_outages import judge_needless_outages
 from argosy._faults.engine.evidence import Evidence, Failure
 from argosy._faults.engine.judges.judgement import Judgement
 from argosy._faults.engine.judges.recovery import describe_recovery
@@ -64,4 +65,4 @@ def describe_restarts(evidence: Evidence) -> Judgement[Failure]:
 ALLOWERS: Final = (allow_errors_if_required, allow_unreadiness, allow_workers_to_exit)
 LENIENT_ALLOWERS: Final = (allow_errors, allow_unreadiness, allow_workers_to_exit, allow_all_to_exit)
 """For the faults that take connections away without a word, which no client can notice at once."""
-JUDGES: Final = (describe_restarts, describe_recovery)
+JUDGES: Final = (describe_restarts, describe_recovery, judge_needless_outages)

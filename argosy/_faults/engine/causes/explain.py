@@ -71,6 +71,9 @@ def _apply_rules(scene: Scene, evidence: Evidence, failure: Failure) -> Iterable
             return outages.explain_restarts(scene, evidence, failure.pods)
         case Symptom.NEEDS_OPTIONAL:
             return outages.explain_need(scene, evidence, lost)
+        case Symptom.NEEDLESS_OUTAGE:
+            withheld = (each for each in scene.pods if each.name in failure.pods)
+            return [cause for each in withheld for cause in outages.explain_needless_outage(scene, evidence, each)]
         case Symptom.OUTAGE:
             rules: tuple[lineup.Rule, ...] = availability.explain_gaps, exits.explain_exits
             found = lineup.explain_losses(scene, lost or [each for each in scene.requests if each.has_failed], rules)

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from enum import Enum, auto
 from typing import Final
 
@@ -181,6 +182,19 @@ def explain_need(scene: Scene, evidence: Evidence, lost: Sequence[Request]) -> I
 
 def _was_up(scene: Scene, pod: PodTimeline, request: Request) -> bool:
     return all(each.at_s > request.ended_s + 1.0 for each in exits.list_own_exits(scene, pod))
+
+
+def explain_needless_outage(scene: Scene, evidence: Evidence, pod: PodTimeline) -> list[Cause]:
+    """Return the cause for a pod that served its requests while it was unready, if its probe needs the dependency."""
+    cause, dependency = describe_readiness(scene, evidence, pod), name_dependency(evidence)
+    failures = _list_probe_failures(evidence, pod, "Readiness")
+    # On a busy machine, a probe may time out by itself.
+    is_doubtful = evidence.is_overloaded and all(_NO_RESPONSE.search(each.message) for each in failures)
+    if cause is None or cause.rule != "readiness-needs-dependency" or is_doubtful:
+        return []
+    advice = f"If other requests do need {dependency}, add one of them with --request."
+    text = f"{cause.text}, although they still served the requests"
+    return [replace(cause, text=text, advice=f"{cause.advice} {advice}".lstrip())]
 
 
 def describe_readiness(scene: Scene, evidence: Evidence, pod: PodTimeline) -> Cause | None:

@@ -10,7 +10,7 @@ from argosy._faults.engine.causes.explain import build_scene
 from argosy._faults.engine.causes.outages import describe_readiness, explain_restarts
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Dependency, Evidence, Failure, Outage
-from argosy._faults.engine.gauges import watch_gauges
+from argosy._faults.engine.gauges import collect_gauges
 from argosy._faults.engine.holding import (
     LEAST_OUTAGE_S,
     REFUSE,
@@ -35,7 +35,7 @@ async def _disturb(bench: Bench, evidence: Evidence, effect: JsonObject, text: s
     assert dependency is not None
     evidence.text = text
     # Requests that fail at once pile up most, and the readings after the fault show what is usual.
-    gauges = await bench.lingering.enter_async_context(watch_gauges(bench)) if outage.fails_at_once else []
+    gauges = await bench.lingering.enter_async_context(collect_gauges(bench)) if outage.fails_at_once else []
     # Only a request that outlasts the check's own timeout shows that it has none.
     least_s = bench.settings.timeout_s + 1.0 if outage.keeps_waiting else LEAST_OUTAGE_S
     faults = prepare_faults(bench, dependency, effect)

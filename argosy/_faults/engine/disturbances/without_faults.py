@@ -1,6 +1,7 @@
 """Accounts for all the time of a cluster in which no scenario, repair or trial disturbed the application.
 
-Each cluster runs it last. A report lists it only if it has not passed, or if `--only` names it.
+Each cluster runs it last. It also searches for leaks. A report lists it only if it has not passed, or if `--only`
+names it.
 """
 
 from collections.abc import Iterator
@@ -14,6 +15,8 @@ from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.disturbance import Disturbance, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Evidence, Failure
 from argosy._faults.engine.judges.judgement import Judgement
+from argosy._faults.engine.judges.leaks import LeakFacts, judge_leaks
+from argosy._faults.engine.leak_search import search_for_leaks
 from argosy._kube.objects import meta
 
 REPETITION_S: Final = 15.0
@@ -24,6 +27,7 @@ async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     calm = bench.observer.calm
     if not calm.has_news:
         await bench.sleep(REPETITION_S, "for requests without faults")
+    evidence.own = await search_for_leaks(bench)
     await bench.read_facts(evidence)
     evidence.ended_s = evidence.healed_s = bench.now()
     evidence.periods = calm.take(evidence.ended_s)
@@ -63,6 +67,12 @@ def _allow_aftermath(evidence: Evidence) -> Iterator[Allowance]:
         yield Allowance(Rule.AFTERMATH, {Kind.FAILED_JOB}, *times_s)
 
 
+def _allow_more_requests(evidence: Evidence) -> Iterator[Allowance]:
+    """Let the search for leaks cost what a burst may, because a server may limit the rate of its requests."""
+    for span_s in evidence.own.loaded if isinstance(evidence.own, LeakFacts) else ():
+        yield Allowance(Rule.BURST, {*REQUESTS, Kind.UNREADY}, *span_s)
+
+
 def _allow_load(evidence: Evidence) -> Iterator[Allowance]:
     """Doubt the timeouts of the moments in which this machine was busy."""
 
@@ -99,8 +109,9 @@ WITHOUT_FAULTS: Final = Disturbance(
         Subject.CLUSTER,
         order=1000,
         action=_run_scenario,
-        allowers=(_allow_installation, _allow_aftermath, _allow_load),
-        judges=(_judge_start,),
+        allowers=(_allow_installation, _allow_aftermath, _allow_more_requests, _allow_load),
+        judges=(_judge_start, judge_leaks),
+        facts=LeakFacts,
         list_tested=lambda _evidence: (),
     ),
 )

@@ -1,12 +1,34 @@
 """Finds pods that were unready in a scenario which they passed all the same. This is pure."""
 
-from collections.abc import Iterator
+import re
+from collections.abc import Collection, Iterator
+from typing import Final
 
+from argosy._diagnosis.traffic.patches import read_get_path
 from argosy._diagnosis.traffic.scene import group, shorten
 from argosy._faults.engine.application.patience import measure_start_s
 from argosy._faults.engine.evidence import Cause, Evidence, Failure, PodTimeline
 from argosy._faults.engine.judges.bursts import is_busy
 from argosy._faults.engine.judges.judgement import Judgement
+from argosy._kube.objects import meta
+from argosy._kube.objects.types import JsonObject
+from argosy.deploy.faults.pods.probe_request import HEALTH_METHOD
+
+_HEALTH_PATH: Final = re.compile(r"/_?(health(z|y|-?check)?|ready|readyz|readiness|livez|liveness)(/\w*)?$")
+
+
+def has_health_path(name: str) -> bool:
+    """Return whether a request's path has one of the names that are usual for probes."""
+    return bool(_HEALTH_PATH.search(read_get_path(name).partition("?")[0]))
+
+
+def is_health_request(name: str, known: Collection[str], pod: JsonObject) -> bool:
+    """Return whether a request only asks a pod how it is. Users request `/` too, even if a probe does."""
+    probes = (
+        each.get(f"{kind}Probe") or {} for each in meta.spec(pod)["containers"] for kind in ("liveness", "startup")
+    )
+    paths = {(each.get("httpGet") or {}).get("path") for each in probes} - {"/"}
+    return name in known or has_health_path(name) or name.endswith(HEALTH_METHOD) or read_get_path(name) in paths
 
 
 def judge_readiness_under_load(evidence: Evidence) -> Judgement[Failure]:

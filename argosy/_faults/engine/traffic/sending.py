@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import copy
 import functools
 import itertools
 from collections import deque
@@ -70,11 +71,8 @@ class Burst:
         """Begin to send them. This blocks. Raises FaultError."""
         self._sent: deque[Request] = deque(maxlen=MAX_KEPT)
         self._on_end = on_end
-        pace = replace(pace, rate=BURST_RATE / len(requests), max_in_flight=BURST_IN_FLIGHT // len(requests))
-        with contextlib.ExitStack() as stack:
-            for name, request in requests.items():
-                stack.callback(_stop_quietly, request.start(pace, name, self._sent.append))
-            self._flows = stack.pop_all()
+        pace = replace(pace, rate=BURST_RATE, max_in_flight=BURST_IN_FLIGHT)
+        self._flows = _start_all(pace, requests, self._sent.append)
 
     def heal(self) -> None:
         """Stop sending, and wait for the requests in flight."""
@@ -98,6 +96,31 @@ def is_strong(sent: Collection[Request]) -> bool:
     peak = max(itertools.accumulate(step for _, step in changes), default=0)
     length_s = changes[-1][0] - changes[0][0] if changes else 0.0
     return peak >= BURST_IN_FLIGHT / 2 or len(sent) >= max(1.0, length_s) * BURST_RATE / 2
+
+
+class Reads:
+    """More of some requests, in the form of a fault. They are sent as fast as a few clients get their responses."""
+
+    hits = None
+
+    def __init__(self, pace: Pace, requests: Mapping[str, Traffic], on_sample: Callable[[Request], None]) -> None:
+        """Begin to send them. This blocks. Raises FaultError."""
+        self._flows = _start_all(pace, requests, on_sample)
+
+    def heal(self) -> None:
+        """Stop sending, and wait for the requests in flight."""
+        self._flows.close()
+
+
+def _start_all(
+    pace: Pace, requests: Mapping[str, Traffic], on_sample: Callable[[Request], None]
+) -> contextlib.ExitStack:
+    """Start requests that share a pace, and return what stops them."""
+    pace = replace(pace, rate=pace.rate / len(requests), max_in_flight=max(1, pace.max_in_flight // len(requests)))
+    with contextlib.ExitStack() as stack:
+        for name, request in requests.items():
+            stack.callback(_stop_quietly, request.start(pace, name, on_sample))
+        return stack.pop_all()
 
 
 class Sending:
@@ -171,6 +194,33 @@ class Sending:
     def start_burst(self, on_end: Callable[[], object]) -> Burst:
         """Send many of the repeatable requests at once, beside the steady ones. This blocks. Raises FaultError."""
         return Burst(self._pace, self.list_repeatable(), on_end)
+
+    def start_reads(
+        self, names: Collection[str], rate: float, in_flight: int, on_sample: Callable[[Request], None]
+    ) -> Reads:
+        """Send more of some of `reads`, and pass on their outcomes. This blocks. Raises FaultError."""
+        pace = replace(self._pace, rate=rate, max_in_flight=in_flight)
+        return Reads(pace, {name: self._requests[name] for name in names}, on_sample)
+
+    def may_go_to_pod(self, name: str) -> bool:
+        """Return whether a pod's response shows that it serves a request. An open connection or stream does not."""
+        request = self._requests.get(name)
+        is_plain = isinstance(request, probed.Probed) and not request.request.target.lower().startswith("tcp://")
+        return request is not None and is_plain and request.load is not Load.SINGLE
+
+    def send_to_pod(self, name: str, pod: str, count: int) -> list[Request]:
+        """Send a request straight to a pod `count` times, or until it fails. This blocks. Raises FaultError."""
+        request, sent = self._requests[name], list[Request]()
+        assert isinstance(request, probed.Probed)
+        direct = probed.Probed(replace(request.request, pod=pod))
+        usual = copy.deepcopy(self._usual.get(name)) or UsualResponses()
+        pace = replace(self._pace, max_in_flight=1)
+        flow = direct.start_with_keys(pace, name, lambda _, each: sent.append(usual.judge(each)))
+        with flow.probe:
+            for _ in range(count):
+                if len(sent) < count and not any(each.has_failed for each in sent):
+                    flow.probe.wait(1)
+        return [replace(each, pod=pod.rpartition("/")[2]) for each in sent]
 
     def expect(self, baseline: Iterable[Request]) -> None:
         """From now on, count a request as failed if its response is unlike those of the baseline."""

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from argosy._faults.engine.disturbances import certificate_renewal, cron_jobs, idle_connections
-from argosy._faults.engine.judges.growth import Gauge, Reading, find_growth
+from argosy._faults.engine.judges.growth import Gauge, Reading, Resource, find_growth
 from tests.unit.argosy._faults.engine.builders import assess_evidence, evidence, stream
 
 MIB = 1 << 20
@@ -31,7 +31,7 @@ def test_only_steady_growth_that_a_fault_causes_is_a_risk(
 ) -> None:
     run = evidence("dependency-refuses", stream(100, 160, "HTTP 503"), healed_s=160.0, ended_s=170.0)
     readings = [Reading(100.0 + at_s, used_mib(at_s) * MIB) for at_s in range(-10, 70, 2)]
-    risk = find_growth(Gauge("deployment/api", "a", "memory", "api", limit_mib * MIB), readings, run)
+    risk = find_growth(Gauge("deployment/api", "a", Resource.MEMORY, "api", limit_mib * MIB), readings, run)
     assert text in risk.text if text else risk is None
 
 
