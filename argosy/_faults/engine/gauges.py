@@ -84,7 +84,10 @@ class _Reader:
             try:
                 directory = disks.node_data_dir(Layout(self._bench.settings.cluster), node)
                 files = await asyncio.to_thread(list_files, directory, [root])
-            except OSError:
+            except PermissionError:
+                self._log.unread[gauge.workload, gauge.name] = "this user may not read its files"
+                continue
+            except OSError:  # A file or the pod has just gone.
                 continue
             self._log.add(gauge, Reading(self._bench.now(), sum(each.size_bytes for each in files)))
             if len(files) > MAX_FILES:

@@ -21,6 +21,7 @@ from argosy._faults.engine.judges.leaks import (
     Suspect,
     Trend,
     Watch,
+    choose_speedup,
     find_past_leak,
     find_trend,
     list_suspects,
@@ -28,7 +29,7 @@ from argosy._faults.engine.judges.leaks import (
 from argosy._faults.engine.judges.requests import list_failed
 from argosy._kube.objects import meta, storage
 
-RATE: Final = 300.0
+MAX_RATE: Final = 300.0
 IN_FLIGHT: Final = 4
 """So few requests wait at a time that they overload no server."""
 MAX_FAILED: Final = 50
@@ -47,19 +48,21 @@ async def search_for_leaks(bench: Bench) -> LeakFacts:
         if (key := (watch.gauge.workload, watch.gauge.kind)) not in log.examined:
             log.examined |= {key, (watch.gauge.workload, Resource.DESCRIPTORS)}
             log.found = replace(log.found, watches=[*log.found.watches, watch])
-    suspects = [each for each in list_suspects(history, log.is_calm) if each[:2] not in log.examined]
+    suspects = [
+        each for each in list_suspects(history, log.is_calm) if (each.workload, each.kind) not in log.examined
+    ]
     unwatched = list(_list_unread(bench))
     if suspects and (
         bench.application.list_problems() or list_failed(bench.traffic.list_since(bench.now() - HEALTHY_S))
     ):
         unwatched += (f"whether {each} would level off: the application no longer worked" for each in _name(suspects))
     else:
-        log.examined.update(each[:2] for each in suspects)
+        log.examined.update((each.workload, each.kind) for each in suspects)
         begun_s, fast = bench.now(), [each for each in suspects if each.needs_requests]
         if slow := [each for each in suspects if not each.needs_requests]:
             await _examine(bench, slow, needs_requests=False)
-            growing = {each[:3] for each in list_suspects(log.list_series(begun_s), log.is_calm)}
-            fast = [each for each in fast if each[:3] in growing]
+            growing = {each.key for each in list_suspects(log.list_series(begun_s), log.is_calm)}
+            fast = [each for each in fast if each.key in growing]
         if fast:
             await _examine(bench, fast, needs_requests=True)
     return replace(log.found, unwatched=unwatched)
@@ -98,13 +101,21 @@ def _list_requests(bench: Bench, workload: str) -> set[str]:
     return {name for name, serving in bench.topology.serving.items() if way.intersection(serving)}
 
 
+def _choose_rate(bench: Bench, suspects: Sequence[Suspect]) -> float:
+    by_key = {each.key: each for each in suspects}
+    recent = ((by_key.get(each.gauge.key), each) for each in bench.usage.list_series(bench.now() - SILENT_S))
+    rates = (bench.settings.rate * choose_speedup(suspect, series) for suspect, series in recent if suspect)
+    return max(1.0, min([MAX_RATE, *rates]))
+
+
 async def _examine(bench: Bench, suspects: Sequence[Suspect], *, needs_requests: bool) -> None:
     """Watch suspects, and add the readings to the usage log's findings."""
     bench.say(f"Watching whether {format_list(_name(suspects))} will level off")
     log, begun_s, more = bench.usage, bench.now(), list[Request]()
     reaching = {name for each in suspects for name in _list_requests(bench, each.workload)}
     names = reaching.intersection(bench.traffic.reads) if needs_requests else set()
-    senders = [functools.partial(bench.traffic.start_reads, names, RATE, IN_FLIGHT, more.append)] if names else []
+    rate = _choose_rate(bench, suspects)
+    senders = [functools.partial(bench.traffic.start_reads, names, rate, IN_FLIGHT, more.append)] if names else []
     with contextlib.ExitStack() as stack:
         log.is_watching = True
         stack.callback(setattr, log, "is_watching", False)
@@ -150,5 +161,5 @@ def _build_watches(
             has_more_requests=bool(names & repeated),
         )
         for gauge, readings in bench.usage.list_series(begun_s)
-        if gauge.pod in pods and (gauge.workload, gauge.kind, gauge.name) == suspect[:3]
+        if gauge.pod in pods and gauge.key == suspect.key
     ]

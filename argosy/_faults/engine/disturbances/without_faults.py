@@ -69,8 +69,8 @@ def _allow_aftermath(evidence: Evidence) -> Iterator[Allowance]:
 
 def _allow_more_requests(evidence: Evidence) -> Iterator[Allowance]:
     """Let the search for leaks cost what a burst may, because a server may limit the rate of its requests."""
-    for span_s in evidence.own.loaded if isinstance(evidence.own, LeakFacts) else ():
-        yield Allowance(Rule.BURST, {*REQUESTS, Kind.UNREADY}, *span_s)
+    if isinstance(evidence.own, LeakFacts):
+        yield from (Allowance(Rule.BURST, {*REQUESTS, Kind.UNREADY}, *each) for each in evidence.own.loaded)
 
 
 def _allow_load(evidence: Evidence) -> Iterator[Allowance]:

@@ -65,6 +65,11 @@ class Gauge(NamedTuple):
     """The container's ID, because its usage starts again with each run."""
 
     @property
+    def key(self) -> tuple[str, Resource, str]:
+        """What it has in common with the same gauge of the workload's other pods."""
+        return self.workload, self.kind, self.name
+
+    @property
     def subject(self) -> str:
         """It in words, such as `the memory of api`."""
         what = {Resource.VOLUME: f"volume {self.name}", Resource.DESCRIPTORS: "open files"}.get(self.kind, self.kind)

@@ -56,6 +56,7 @@ LONG_S: Final = 150.0
 LONG_BYTES: Final = 16 << 20
 FULL: Final = 0.8
 """The share of a limit at which the watch ends, so that its requests do not cause a kill."""
+FILLING_S: Final = 15.0
 
 _ADVICE: Final = {
     Resource.MEMORY: "Find what is kept for good, such as a list or a cache without a bound.",
@@ -84,6 +85,11 @@ class Suspect(NamedTuple):
     name: str
     pace: float
     """By how much per second and pod."""
+
+    @property
+    def key(self) -> tuple[str, Resource, str]:
+        """That of its gauges."""
+        return self.workload, self.kind, self.name
 
     @property
     def needs_requests(self) -> bool:
@@ -161,7 +167,7 @@ def _find_pace(kind: Resource, steps: Sequence[tuple[int, float]]) -> float:
 def list_suspects(history: Iterable[Series], is_calm: Callable[[float, float], bool]) -> list[Suspect]:
     """Return what has grown without faults and after the warm-up, in all pods that a workload has had."""
     found: dict[tuple[str, Resource, str], float] = {}
-    for key, same in group(history, lambda each: (each.gauge.workload, each.gauge.kind, each.gauge.name)).items():
+    for key, same in group(history, lambda each: each.gauge.key).items():
         workload, kind, name = key
         lives = [each.readings if kind.is_bytes else _keep_lasting(each.readings) for each in same]
         pace = _find_pace(kind, [step for each in lives for step in _list_steps(each, is_calm)])
@@ -175,6 +181,13 @@ def list_suspects(history: Iterable[Series], is_calm: Callable[[float, float], b
         if pace and kind is Resource.DESCRIPTORS:  # A connection that a fault has ended stays open as a file.
             found.setdefault((workload, Resource.CONNECTIONS, name), pace)
     return [Suspect(*key, pace) for key, pace in found.items()]
+
+
+def choose_speedup(suspect: Suspect, series: Series) -> float:
+    """Return how many times the usual requests a pod can take, so that a leak shows before it reaches the limit."""
+    gauge, readings = series
+    room = FULL * gauge.limit - readings[-1].used if gauge.limit else math.inf
+    return min(room, math.inf if gauge.kind.is_bytes else 2 * MANY_THINGS) / (suspect.pace * FILLING_S)
 
 
 def _is_steady(readings: Sequence[Reading], measure: Callable[[Reading], float]) -> bool:

@@ -11,8 +11,10 @@ from argosy._faults.engine.judges.growth import Gauge, Reading, Resource, Series
 from argosy._faults.engine.judges.leaks import (
     LONG_S,
     LeakFacts,
+    Suspect,
     Trend,
     Watch,
+    choose_speedup,
     find_past_leak,
     find_trend,
     judge_leaks,
@@ -63,6 +65,16 @@ def test_a_leak_in_the_background_is_a_risk_with_the_time_until_the_limit(rate: 
         "the memory of api grew by 11.7 MiB a minute in a pod, and did not level off in 150 s; "
         "it reaches its limit of 512Mi in 38 min"
     ]
+
+
+def test_a_large_leak_gets_fewer_requests_so_that_it_shows_before_the_limit() -> None:
+    series = Series(Gauge(API, "a", Resource.MEMORY, "api", 256 * MIB), [Reading(0, 40 * MIB)])
+    rate = 5 * choose_speedup(Suspect(API, Resource.MEMORY, "api", 5 * 400 * KIB), series)
+    for each, trend in ((rate, Trend.LEAKS), (100, Trend.OPEN)):
+        watch = watch_until_clear(
+            Resource.MEMORY, lambda _, sent: 40 * MIB + 400 * KIB * sent, rate=each, limit=256 * MIB
+        )
+        assert find_trend(watch) is trend
 
 
 def test_a_leak_is_found_before_it_reaches_a_small_limit() -> None:
