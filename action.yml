@@ -7,6 +7,12 @@ inputs:
   check:
     description: Run `argosy check` instead of starting a cluster. It is true for argosy-check.yaml, or another file.
     required: false
+  shard:
+    description: With `check`, run only this share of the scenarios, such as 1/3.
+    required: false
+  judge:
+    description: Run `argosy judge` instead of starting a cluster. It is the directory with the results of all shards.
+    required: false
   version:
     description: The release that `kind version` reports, from v0.10.0 on. Any other value is an argosy_version.
     required: false
@@ -92,7 +98,7 @@ outputs:
   LOCAL_REGISTRY:
     description: With `registry`, what the names of its images begin with.
   verdict:
-    description: With `check`, passed, failed, inconclusive, or error if it could not run.
+    description: With `check` or `judge`, passed, failed, inconclusive, or error if it could not run.
   results:
     description: With `check`, the directory that has the three files below, the merged patch and any logs.
   junit:

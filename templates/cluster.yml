@@ -1,5 +1,5 @@
 # A GitLab CI/CD component: a job that extends `.argosy` has a cluster, and one that extends `.argosy-check` runs
-# `argosy check`. docs/guides/testing/ci.md shows how they are used.
+# `argosy check`. `.argosy-judge` gives one verdict for its shards. docs/guides/testing/ci.md shows how they are used.
 spec:
   inputs:
     as:
@@ -96,7 +96,7 @@ spec:
     - *mount
     - |
       # `from: pull-request` reads the merge request's base with git.
-      if grep -q '^from:' "$ARGOSY_CHECK_FILE" 2>/dev/null && ! command -v git >/dev/null; then
+      if grep -qE '^(from|extends):' "$ARGOSY_CHECK_FILE" 2>/dev/null && ! command -v git >/dev/null; then
         apt-get update -qq || true
         apt-get -o DPkg::Lock::Timeout=600 install -qq --yes --no-install-recommends ca-certificates git
       fi
@@ -113,11 +113,28 @@ spec:
       fi
   script:
     - |
-      argosy check --config="$ARGOSY_CHECK_FILE" --report=argosy-results/report.html \
+      # A later job gets the artifacts of all shards in one directory, so each needs a name of its own.
+      report=report${ARGOSY_SHARD:+-${ARGOSY_SHARD%%/*}}
+      argosy check --config="$ARGOSY_CHECK_FILE" ${ARGOSY_SHARD:+"--shard=$ARGOSY_SHARD"} \
+        --report="argosy-results/$report.html" \
         --junit=argosy-results/junit.xml --summary=argosy-results/summary.md
-  artifacts:
+  artifacts: &results
     when: always
     expose_as: Argosy check
     paths: [argosy-results/]
     reports:
       junit: argosy-results/junit.xml
+
+"$[[ inputs.as ]]-judge":
+  image: $[[ inputs.image ]]
+  when: always  # A shard that has failed must not leave the whole without a verdict.
+  variables:
+    ARGOSY_REPOSITORY: "$[[ inputs.repository ]]"
+    ARGOSY_VERSION: "$[[ inputs.version ]]"
+  before_script:
+    - *install
+  script:
+    - |
+      argosy judge argosy-results --report=argosy-results/report.html \
+        --junit=argosy-results/junit.xml --summary=argosy-results/summary.md
+  artifacts: *results

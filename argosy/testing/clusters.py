@@ -502,8 +502,8 @@ class Cluster(BaseCluster):
 
         An example is `check("helm/shop", requests=["GET ingress/shop/products"], optional=["redis"])`. The options
         are `namespace`, `requests`, `headers`, `optional`, `rate`, `timeout_s`, `steps`, `step_until`, `trust_steps`,
-        `singletons`, `only`, `fixes`, `outage_s`, `recovery_timeout_s`, `strict`, `accept`, `report`, `junit`,
-        `summary`, `traffic` and `protos`.
+        `singletons`, `only`, `skip`, `fixes`, `outage_s`, `recovery_timeout_s`, `strict`, `accept`, `report`,
+        `junit`, `summary`, `traffic` and `protos`. `skip` is a mapping from scenarios to reasons.
         A step is a command line, a list of words or a function, and is not undone. To limit the downtime of
         singletons, pass a mapping to seconds or `None`, as in `singletons={"deployment/admin": 30}`.
 

@@ -305,23 +305,29 @@ def install_kubectl(version: str, directory: Path) -> None:
 
 
 def check_flags() -> list[str] | None:
-    """Return the flags of `argosy check`, or None if the job wants no check. Raises StepError."""
-    value = get_input("check")
-    if value.lower() in ("", "false"):
-        return None
+    """Return `check` or `judge` with its arguments, or None if the job wants neither. Raises StepError."""
+    value, shard, judged = get_input("check"), get_input("shard"), get_input("judge")
+    is_wanted = value.lower() not in ("", "false")
+    if shard and not is_wanted:
+        raise StepError("shard needs the input check")
+    if judged and is_wanted:
+        raise StepError("judge cannot be used with check; judge the shards in a job that follows them")
+    if not is_wanted:
+        return ["judge", os.path.abspath(judged)] if judged else None
     for name in ("config", "node_image", "kubernetes_version", "kubeconfig", "registry", "install_only"):
         if get_input(name).lower() not in ("", "false"):
             raise StepError(f"{name} cannot be used with check, which starts a cluster that suits the application")
-    return [f"--config={'argosy-check.yaml' if value.lower() == 'true' else value}"]
+    file = "argosy-check.yaml" if value.lower() == "true" else value
+    return ["check", f"--config={file}", *([f"--shard={shard}"] if shard else [])]
 
 
 def run_check(argosy: Path, flags: list[str]) -> None:
-    """Run `argosy check`, and publish its summary and the paths of its files. Raises StepError unless it passes."""
+    """Run `check` or `judge`, and publish the summary and the files' paths. Raises StepError unless it passes."""
     # A job may run several checks, and each must leave its own files.
     results = Path(RESULTS_DIR, f"check-{secrets.token_hex(4)}").absolute()
     results.mkdir(parents=True)
     files = {"report": results / "report.html", "junit": results / "junit.xml", "summary": results / "summary.md"}
-    line = [str(argosy), "check", *flags, *(f"--{name}={path}" for name, path in files.items())]
+    line = [str(argosy), *flags, *(f"--{name}={path}" for name, path in files.items())]
     # The commands of a check find their logins, settings and browsers in the job's home.
     variables = {**find_helm_files(), **os.environ, "ARGOSY_KEEP_HOME": "1"}
     (begun := install_dir() / "check-begun").touch()

@@ -277,6 +277,8 @@ class Layout:
     replaced_components_file = Entry(STATE, "components.json", holds="which built-in components were replaced")
     outbound_rules_file = Entry(STATE, "outbound.nft")
     """The rules that restrict the outbound access of a check's temporary cluster."""
+    kept_check_file = Entry(STATE, "kept-check.json")
+    """The record that a check has kept this cluster, and that no check uses it now."""
     docker_bridge_file = Entry(STATE, "docker-bridge.json")
     kind_shim_marker_file = Entry(STATE, "created-by-kind-shim")
     _pki_dir = Entry(STATE, "pki")

@@ -21,10 +21,12 @@ from argosy._faults.check.planning import list_applicable, plan_change
 from argosy._faults.check.running.attempts import Attempts, Shared
 from argosy._faults.check.running.released import compare, run_change
 from argosy._faults.check.running.versions import add_version
+from argosy._faults.check.selection import find_skip
 from argosy._faults.check.temporary.differences import compare_versions
 from argosy._faults.check.temporary.inputs import InputCopies
 from argosy._faults.check.temporary.released import NoBase, Released, find_released
 from argosy._faults.engine import machine
+from argosy._faults.engine.application.topology import Topology
 from argosy.deploy.faults.fault import FaultError
 
 SUPPLY: Final = "pass the released build with --from-image, or list it under `fromImages`"
@@ -53,7 +55,10 @@ async def conduct_change(course: Course) -> None:
             problem = f"the released version uses {names}, but that name now stands for a build that may be new"
             logbook.doubts.append(f"{problem}; {SUPPLY}. If the image has not changed, give the same file")
             return
-        if differences.has_any:
+        if skip := find_skip(Topology(), course.options.skip, plan_change()[0]):
+            logbook.not_covered.append(f"the change from the {_name(released)}, because {skip.text}")
+            await course.check()
+        elif differences.has_any:
             await _check_both(course, released, new)
         else:
             logbook.not_covered.append(NO_CHANGE)
@@ -71,17 +76,18 @@ async def _check_both(course: Course, released: Released, new: Installation) -> 
             released,
             options=replace(released.options, installation=replace(released.installation, is_kept=new.is_kept)),
         )
-    if not wanted or wanted & own:
+    is_first = logbook.share is None or logbook.share.number == 1
+    if is_only or (is_first and (not wanted or wanted & own)):
         course.progress.say(f"Testing the change from the {_name(released)}")
         # The new version's own cluster reports its stand-ins and gaps, if there is one.
         async with _prepare(course, released, logbook if is_only else None, new) as attempts:
             if is_only:
                 logbook.only += selection
                 logbook.applicable += list_applicable(attempts.bench.topology, len(course.options.steps))
-            await run_change(attempts, course.build_orders(attempts.bench))
+            await run_change(attempts, course.build_orders(attempts.bench), course.options.skip)
     if not is_only:
         course.progress.say("Checking the new version")
-        await course.check(skipped=own)
+        await course.check(replaced=own)
     logbook.is_finished = True
 
 

@@ -16,13 +16,14 @@ from argosy._faults.check.learning.baseline import Unhealthy, Wishes, run_baseli
 from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.options import CheckOptions, Installation, build_replay_command
 from argosy._faults.check.options.handed_over import fill_requests, validate_setup
-from argosy._faults.check.planning import list_applicable, plan_stages
+from argosy._faults.check.planning import Planned, list_applicable, plan_change, plan_stages
 from argosy._faults.check.running.attempts import Attempts, Shared
 from argosy._faults.check.running.capacity import count_clusters, read_free_bytes
 from argosy._faults.check.running.copies import Copies, Opener
 from argosy._faults.check.running.opening import open_bench
 from argosy._faults.check.running.stages import Orders, Runner
 from argosy._faults.check.running.versions import add_version, complete_topology
+from argosy._faults.check.selection import find_skip, share_out
 from argosy._faults.check.temporary.installation import (
     Installed,
     NoPods,
@@ -30,6 +31,7 @@ from argosy._faults.check.temporary.installation import (
     explain_error,
     install_on_temporary_cluster,
 )
+from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.bench import Bench, Settings
 from argosy._faults.engine.changes.commands import parse_steps
 from argosy._faults.engine.disturbance import Subject
@@ -68,11 +70,11 @@ class Course:
             with contextlib.suppress(Interrupted, NoPods, Ended):
                 await conduct(self)
 
-    async def check(self, skipped: Collection[str] = ()) -> None:
-        """Run the scenarios on the application, but for those with these names."""
+    async def check(self, replaced: Collection[str] = ()) -> None:
+        """Run the scenarios on the application, but for those with these names, whose place the change takes."""
         free_bytes = read_free_bytes()
         async with self.prepare(self.shared.logbook) as (first, installed):
-            await self._run_scenarios(first, installed, free_bytes, skipped)
+            await self._run_scenarios(first, installed, free_bytes, replaced)
 
     @contextlib.asynccontextmanager
     async def prepare(
@@ -83,7 +85,7 @@ class Course:
         async with contextlib.AsyncExitStack() as stack:
             if options.installation:
                 own = options.namespace, options.targets, bool(options.steps), options.recovery_timeout_s
-                order = Order(options.installation, *own, options.policy or Policy(), successor)
+                order = Order(options.installation, *own, options.policy or Policy(), successor, options.origin)
                 installing = install_on_temporary_cluster(order, logbook, self.stop, self.progress)
                 installed = await stack.enter_async_context(installing)
             try:
@@ -128,7 +130,7 @@ class Course:
             options.recovery_timeout_s,
             options.outage_s,
             is_temporary=installed is not None,
-            is_expendable=installation is not None and not installation.is_kept,
+            is_expendable=installation is not None and not installation.is_for_viewing,
             targets_all=not options.targets,
             may_lose_nodes=not options.only
             or any(each.scenario.subject is Subject.PLACE for each in options.selection),
@@ -164,29 +166,49 @@ class Course:
         installed.stop_recording()
         return functools.partial(self._open, stack, installed, logbook, stop, quiet)
 
+    def _plan(self, topology: Topology, version: int, replaced: Collection[str]) -> list[list[Planned]]:
+        """Return the stages that this check or shard runs, and enter what it leaves out in the logbook."""
+        options, logbook = self.options, self.shared.logbook
+        stages = plan_stages(topology, len(options.steps), options.selection)
+        logbook.only += options.selection
+        logbook.applicable += list_applicable(topology, len(options.steps))
+        own = []
+        for planned in (each for stage in stages for each in stage if each.name not in replaced):
+            if skip := find_skip(topology, options.skip, planned):
+                logbook.plan.append(planned)
+                logbook.add_unrun(planned, skip, version)
+            else:
+                own.append(planned)
+        for each in options.skip:
+            if not any(find_skip(topology, [each], one) for one in (*logbook.applicable, *plan_change())):
+                logbook.notes.append(f"skipping {each.scenario} has no effect, because no such scenario applies")
+        if share := logbook.share:
+            share.whole = own
+            own = [*share_out(own, share.count, has_change=bool(replaced))[share.number - 1]]
+            self.progress.say(f"As {share}, this runs {len(own)} of {len(share.whole)} scenarios")
+        stages = [[each for each in stage if each in own] for stage in stages]
+        return [stages[0], *filter(None, stages[1:])]
+
     async def _run_scenarios(
-        self, first: Attempts, installed: Installed | None, free_bytes: int, skipped: Collection[str]
+        self, first: Attempts, installed: Installed | None, free_bytes: int, replaced: Collection[str]
     ) -> None:
         """Plan and run the scenarios. `free_bytes` was free before the first cluster."""
         options, logbook, bench = self.options, self.shared.logbook, first.bench
         add_version(first, "as installed" if installed else "as found", installed.objects if installed else ())
-        stages = plan_stages(bench.topology, len(options.steps), options.selection)
-        stages = [[each for each in stage if each.name not in skipped] for stage in stages]
-        stages = [stages[0], *filter(None, stages[1:])]
-        logbook.only += options.selection
-        logbook.applicable += list_applicable(bench.topology, len(options.steps))
-        copies = 0
+        stages = self._plan(bench.topology, first.version, replaced)
+        copies, used_bytes = 0, None
         if installed and options.installation:
             installed.stop_recording()
             # Each installation would act on the outside hosts, and a cluster that is kept should show every failure.
-            is_single = options.installation.allowed_hosts or options.installation.is_kept
+            is_single = options.installation.allowed_hosts or options.installation.is_for_viewing
             scenarios = sum(not each.scenario.is_passive for each in stages[0])
             copies = await count_clusters(bench, options.jobs, scenarios, free_bytes, is_repeatable=not is_single) - 1
+            used_bytes = None if options.jobs or is_single else free_bytes - read_free_bytes()
         runner = Runner(first, self.build_orders(bench), stages, has_copies=copies > 0)
         async with contextlib.AsyncExitStack() as stack:
             if installed:
                 further = Copies(first, runner, functools.partial(self._install_copy, installed))
-                await stack.enter_async_context(further.serve(copies, self.stop))
+                await stack.enter_async_context(further.serve(copies, self.stop, used_bytes))
             await runner.run_all()
         # Moving a dependency without volumes may have broken the application, which is about to be removed anyway.
         if not installed and (trouble := await first.wait_until_healthy()):

@@ -49,6 +49,8 @@ class Reason(StrEnum):
     DISTURBED = "disturbed"
     """Somebody else changed the application meanwhile."""
     ERROR = "error"
+    SKIPPED = "skipped"
+    """The user has left it out."""
 
 
 @dataclass(frozen=True)
@@ -114,6 +116,21 @@ class Tried:
 
 
 @dataclass
+class Share:
+    """Which part of a check a shard has run, and what all its shards must have in common."""
+
+    number: int
+    count: int
+    inputs: dict[str, str] = field(default_factory=dict)
+    """A digest for each sort of input, such as `images`. A shard that has ended early lacks some."""
+    whole: list[Planned] = field(default_factory=list)
+    """The scenarios of all shards, as this one has planned them."""
+
+    def __str__(self) -> str:
+        return f"shard {self.number}/{self.count}"
+
+
+@dataclass
 class Logbook:
     """The entries of one check."""
 
@@ -123,6 +140,13 @@ class Logbook:
     replay: str = ""
     patches: Sequence[str] = ()
     """The files of `--patch`."""
+    origin: str = ""
+    """The check file or the working directory, relative to the reports. It tells checks with one target apart."""
+    share: Share | None = None
+    is_joined: bool = False
+    """Whether it was put together from the logbooks of shards."""
+    repeated: list[str] = field(default_factory=list)
+    """The values of `--only` that `--failed` has chosen."""
     is_interrupted: bool = False
     is_finished: bool = False
     """Whether each planned scenario has a decision."""
@@ -167,3 +191,8 @@ class Logbook:
         """Add a run, and return its number."""
         self.runs.append(run)
         return len(self.runs) - 1
+
+    def add_unrun(self, planned: Planned, obstacle: Obstacle, version: int = 0) -> None:
+        """Decide a scenario that is not even begun."""
+        number = self.add_run(Run(planned, planned.subject, None, obstacle, version))
+        self.decisions.append(Decision(planned, [number]))

@@ -69,12 +69,20 @@ WITHOUT_FAULTS: Final = next(each for each in SCENARIOS.values() if each.scenari
 
 def parse_planned(text: str) -> Planned:
     """Parse a value of `--only`. Raises FaultError."""
+    return Planned(*split_name(text, "--only"))
+
+
+def split_name(text: str, flag: str, *, is_skip: bool = False) -> tuple[str, str]:
+    """Return the kind and the subject in a value of `--only` or `--skip`. Raises FaultError."""
     name, _, subject = (part.strip() for part in text.partition(":"))
-    if (kind := name.lower().replace("_", "-")) not in (
-        names := dict.fromkeys(each.name for each in SCENARIOS.values())
-    ):
-        raise FaultError(f"--only {text}: expected KIND or KIND:SUBJECT, with one of {', '.join(names)}")
-    return Planned(kind, subject)
+    names = [each.name for each in SCENARIOS.values() if not (is_skip and each == WITHOUT_FAULTS)]
+    if is_skip:  # A later phase cannot run alone, but it can be left out.
+        names += [each.kind for each in plan_change() if each.follows]
+    if (kind := name.lower().replace("_", "-")) not in names:
+        raise FaultError(
+            f"{flag} {text}: expected KIND or KIND:SUBJECT, with one of {', '.join(dict.fromkeys(names))}"
+        )
+    return kind, subject
 
 
 def list_applicable(topology: Topology, steps: int) -> list[Planned]:
@@ -138,11 +146,16 @@ def selects(topology: Topology, wanted: Planned, planned: Planned) -> bool:
     """Return whether a value of `--only` names a scenario."""
     if wanted.name != planned.name or planned.follows:
         return False
-    if not wanted.subject or wanted.scenario.subject is Subject.PLACE:
+    return has_subject(topology, planned, wanted.subject)
+
+
+def has_subject(topology: Topology, planned: Planned, word: str) -> bool:
+    """Return whether a user's word means what a scenario acts on. An empty one means anything."""
+    if not word or planned.scenario.subject is Subject.PLACE:
         return True
     if dependency := topology.find(planned.subject):
-        return is_called(dependency, wanted.subject)
-    return is_named(planned.subject, wanted.subject)
+        return is_called(dependency, word)
+    return is_named(planned.subject, word)
 
 
 def list_prerequisites(planned: Planned, earlier: Sequence[Planned]) -> list[Planned]:

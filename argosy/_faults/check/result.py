@@ -113,7 +113,8 @@ class CheckResult(msgspec.Struct):
     `evidence` is the directory with the logs of an application that did not work, and `kept` the cluster of `--keep`.
     `saved` is the file with all that was observed, which `argosy judge` reads. `excused` is the harm between the
     scenarios that did not count. `versions` has the images of each version, with their digests. `accepted_doubts`
-    names the doubts about stand-ins that the user has accepted.
+    names the doubts about stand-ins that the user has accepted. `part` says what has run, such as `shard 1/3`,
+    if `--shard` or `--failed` has made it less than a whole check.
     """
 
     target: str
@@ -143,6 +144,7 @@ class CheckResult(msgspec.Struct):
     excused: list[Excused] = []
     versions: dict[str, list[str]] = {}
     accepted_doubts: list[str] = []
+    part: str = ""
 
     def note(self, text: str) -> None:
         """Add a note, unless the result has it already."""

@@ -131,7 +131,9 @@ def check(context: typer.Context, **values: Any) -> None:
             options = read_flags(given, context.meta.get(_FILE))
         console = Console(as_json=options.output == "json")
         if options.file:
-            console.say(f"Using {options.file.path}")
+            unused = ", ".join(options.file.unused)
+            but = f", but not its {unused}, because --name chooses a cluster that runs" if unused else ""
+            console.say(f"Using {options.file.path}{but}")
         _, report = run_check(values["name"], options, console)
     raise typer.Exit(report.exit_code)
 

@@ -15,7 +15,13 @@ def register(app: typer.Typer) -> None:
 
 
 def judge(
-    file: Annotated[str, typer.Argument(metavar="FILE", help="The file .run.xz beside a check's report.")],
+    files: Annotated[
+        list[str],
+        typer.Argument(
+            metavar="FILE…",
+            help="The file .run.xz beside a check's report, those of all its shards, or a directory with them.",
+        ),
+    ],
     accept: Annotated[
         list[str] | None, typer.Option(metavar="FINDING", help="Also accept the finding with this name. Repeatable.")
     ] = None,
@@ -33,7 +39,8 @@ def judge(
 ) -> None:
     """Judge a saved run of `argosy check` again, and write its reports. This needs no cluster.
 
-    It applies this release's rules to what the check has observed. The exit codes are those of `argosy check`.
+    It applies this release's rules to what the check has observed. The runs of all shards get one verdict.
+    The exit codes are those of `argosy check`.
     """
     with exit_if_setup_is_broken():
         as_json = is_json_output(output)
@@ -44,6 +51,6 @@ def judge(
 
         to = Destinations(report, junit, summary)
         written = judge_again(
-            file, accept or (), to, Console(as_json), keeps_accepted=not no_accepted, is_strict=strict
+            files, accept or (), to, Console(as_json), keeps_accepted=not no_accepted, is_strict=strict
         )
     raise typer.Exit(written.exit_code)

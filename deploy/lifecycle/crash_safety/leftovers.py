@@ -60,8 +60,8 @@ def hold_owner_lock(name: str, directory: str = "") -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def reserve_cluster(prefix: str) -> Iterator[tuple[str, Path]]:
-    """Yield an unused cluster name and a temporary directory. Raises OSError.
+def reserve_cluster(prefix: str, kept: str = "") -> Iterator[tuple[str, Path]]:
+    """Yield an unused cluster name, or that of the caller's `kept` one, and a temporary directory. Raises OSError.
 
     The block creates and removes the cluster. If this process is killed, a watcher removes both at once.
     """
@@ -69,8 +69,8 @@ def reserve_cluster(prefix: str) -> Iterator[tuple[str, Path]]:
     from argosy.deploy.spec.layout import Layout
     from argosy.deploy.spec.log_directory import create_log_dir
 
-    layout = Layout(generate_cluster_name(prefix))
-    while layout.name in list_clusters() or os.path.exists(layout.log_dir):
+    layout = Layout(kept or generate_cluster_name(prefix))
+    while not kept and (layout.name in list_clusters() or os.path.exists(layout.log_dir)):
         layout = Layout(generate_cluster_name(prefix))
     create_log_dir(layout)
     with contextlib.ExitStack() as stack:

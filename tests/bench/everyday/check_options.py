@@ -23,11 +23,15 @@ def _list_cases(bench: Bench, size: int) -> dict[str, list[str]]:
         metadata = {"name": "api", "labels": {f"extra-{at}": "yes"}}
         patch = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata}
         patches += ["--patch", _write(bench, f"patch-{at}", patch)]
+    bases = [_write(bench, f"base-{at}", {"headers": {f"X-Extra-{at}": "yes"}}) for at in range(size)]
     return {
         "further `-f`": sources,
         "`--patch`": patches,
         "`--setup`": ["--setup=true"] * size,
         "requests in each run of `--traffic`": [f"--traffic=curl -sSf http://api/?run=[1-{size}]"],
+        "`--skip`": [word for at in range(size) for word in (f"--skip=rollout:other-{at}", "--skip-reason=None.")],
+        "files under `extends`": ["--config", _write(bench, f"check-{size}", {"extends": bases})],
+        "shards, of which this is the first": [f"--shard=1/{size}"],
         "writes a second with `--eventually`": [*ORDERS, *WRITES, f"--rate={size}"],
     }
 

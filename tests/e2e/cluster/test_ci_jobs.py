@@ -258,4 +258,10 @@ def test_the_gitlab_check_installs_helm_only_with_its_checksum(tmp_path: Path) -
     assert run("0" * 64).returncode == 1
     done = run(hashlib.sha256(archive.read_bytes()).hexdigest())
     assert (done.returncode, done.stdout.split()[:3]) == (3, ["Helm", "check", "--config=it's.yaml"]), done.stderr
-    assert f"--junit={made['artifacts']['reports']['junit']}" in done.stdout.split()
+    assert f"--junit={made['artifacts']['reports']['junit']}" in done.stdout.split() and "--shard" not in done.stdout
+    made["variables"]["ARGOSY_SHARD"] = "2/3"
+    words = run(hashlib.sha256(archive.read_bytes()).hexdigest()).stdout.split()
+    assert {"--shard=2/3", "--report=argosy-results/report-2.html"} <= set(words)
+    made["script"] = render_gitlab_job(".argosy-judge")["script"]
+    words = run(hashlib.sha256(archive.read_bytes()).hexdigest()).stdout.split()
+    assert words[1:3] == ["judge", made["artifacts"]["paths"][0].rstrip("/")]

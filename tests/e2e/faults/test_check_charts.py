@@ -3,6 +3,7 @@
 import gzip
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -138,3 +139,22 @@ def test_the_examples_second_version_breaks_the_first_and_cannot_be_rolled_back(
     causes = {each["rule"]: each["cause"] for each in result["scenarios"][0]["findings"]}
     assert "cannot read the table products" in causes["step-breaks-old-pods"], done.stderr
     assert "rollback-fails" in [each["rule"] for each in result["risks"]], done.stderr
+
+
+@pytest.mark.timeout(900)
+def test_a_reused_cluster_has_nothing_of_the_earlier_installation_or_is_replaced(tmp_path: Path) -> None:
+    """The set-up and the pod fail if they find what they have made before."""
+    words = "-f", "leaving.yaml", "--only=without-faults", "--request=GET service/web/", "--rate=2", "--reuse"
+    labelling = "--setup=kubectl label node node-1 disk=ssd"
+    names, said = set(), []
+    try:
+        for more in ((), (labelling,), (labelling,)):
+            done = check(tmp_path, *words, "--setup=kubectl create configmap seeded", *more)
+            names.update(re.findall(r"The cluster (\S+) is still running", done.stderr))
+            assert done.returncode == 0 and "Warning" not in done.stderr, done.stderr + done.stdout
+            said.append(done.stderr)
+    finally:
+        for name in names:
+            subprocess.run([sys.executable, "-m", "argosy.cli", "down", "--name", name], check=True)
+    assert len(names) == 1 and ["Starting the temporary cluster" in each for each in said] == [True, False, True]
+    assert "because its own node/node-1 has changed" in said[2]

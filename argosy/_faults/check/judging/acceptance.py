@@ -35,6 +35,8 @@ class Acceptance:
     is_expired: bool = False
     is_known: bool = False
     """Whether it is no entry, but stands for a failure of the released version."""
+    is_inherited: bool = False
+    """Whether it is in a file that the check's own extends, so that another application may need it."""
 
 
 @dataclass(frozen=True)
@@ -133,7 +135,7 @@ class Policy:
             has_occurred = any(_names_any(each, one.exact) for one in seen)
             if names := dict.fromkeys(f"`{one.key}`" for one in seen if _names_any(each, one.too_wide)):
                 yield f"`{each.finding}` names no workload, so it accepts nothing; write {' and '.join(names)}"
-            elif each.place and is_complete and not self.is_narrowed and not has_occurred:
+            elif each.place and is_complete and not (self.is_narrowed or each.is_inherited or has_occurred):
                 yield f"`{each.finding}` is accepted in {each.place}, but did not occur; if it is fixed, remove it"
             elif each.is_expired:
                 yield f"`{each.finding}` is no longer accepted, because {each.place} expired on {each.expires}"

@@ -164,7 +164,7 @@ def assess(run: Run, relapse: Relapse | None = None) -> Attempt:
     if evidence is None:
         assert run.obstacle is not None
         reason, text = run.obstacle.reason, run.obstacle.text
-        if reason in (Reason.DOES_NOT_APPLY, Reason.TOO_FEW_NODES):
+        if reason in (Reason.DOES_NOT_APPLY, Reason.TOO_FEW_NODES, Reason.SKIPPED):
             return Attempt(run, "not covered", text)
         return Attempt(run, "inconclusive", f"it was not run, because {text}" if reason is Reason.UNHEALTHY else text)
     account = draw_account(evidence, scenario.allowers)

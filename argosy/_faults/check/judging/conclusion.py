@@ -47,7 +47,8 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
         policy = replace(policy, known=list(list_known(logbook, every)))
         every = list_records(logbook, policy.accepts_finding)
     every = list(map(demote, every))
-    records = list_shown(every, logbook.only)
+    # A shard may have got nothing that applies, and only all of them together have to prove something.
+    records = list_shown(every, [WITHOUT_FAULTS] if logbook.share else logbook.only)
     # An upgrade that is stuck leaves the pods of two versions, whose number and settings are those of neither.
     is_mixed = any(each.evidence and each.evidence.stuck for each in logbook.runs[:1])
     is_readable = versions and not (is_mixed and versions[-1].role is Role.UPGRADED)
@@ -83,16 +84,25 @@ def conclude(logbook: Logbook, policy: Policy) -> Conclusion:
         stand_ins=logbook.stand_ins,
         evidence=logbook.evidence,
         kept=logbook.kept,
-        versions={each.name: _list_images(each) for each in logbook.versions},
+        versions={each.name: list_images(each) for each in logbook.versions},
+        part=_describe_part(logbook),
         excused=_list_excused([each.attempt for each in every if each.planned == WITHOUT_FAULTS], policy),
     )
     seen = [*map(Spellings.of_risk, found), *stand_ins.seen]
     for attempt in (each.attempt for each in records):
         seen += (Spellings.of_finding(attempt, each, key) for each in attempt.findings for key in each.by_key)
-    is_complete = not result.doubts and all(each.outcome != "inconclusive" for each in result.scenarios)
+    is_complete = not (result.doubts or result.part) and all(
+        each.outcome != "inconclusive" for each in result.scenarios
+    )
     return Conclusion(
         logbook, policy, result, records, risks, list(policy.list_outdated(seen, is_complete=is_complete))
     )
+
+
+def _describe_part(logbook: Logbook) -> str:
+    if logbook.share:
+        return str(logbook.share) if logbook.share.count > 1 else ""
+    return "what --failed repeats" if logbook.repeated else ""
 
 
 def list_passed_fixes(records: Sequence[Record]) -> list[Fix]:
@@ -121,7 +131,7 @@ def _build_scenario(logbook: Logbook, record: Record, policy: Policy) -> Scenari
     )
 
 
-def _list_images(version: Version) -> list[str]:
+def list_images(version: Version) -> list[str]:
     """Return the images that a version's pods ran, each with its digest."""
     found = set()
     for timeline in version.objects.pods:

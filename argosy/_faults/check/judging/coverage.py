@@ -20,7 +20,8 @@ def list_doubts(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
     doubts = list(dict.fromkeys(logbook.doubts))
     if logbook.is_finished:
         first = logbook.checked[0]
-        doubts += list_unrun(first.topology, records, logbook.only)
+        # What a shard lacks of `--only` is the work of another.
+        doubts += list_unrun(first.topology, records, () if logbook.share else logbook.only)
         unused = sorted(each.dependency for each in list_lessons(records) if each.lesson is Lesson.UNUSED)
         doubts += doubt_idle_dependencies(logbook.requests, first.health_requests, unused)
     if logbook.is_interrupted:
@@ -45,7 +46,8 @@ def list_gaps(logbook: Logbook, records: Sequence[Record]) -> Iterator[str]:
     if logbook.released is None and not any(each.scenario.makes_version for each in logbook.plan):
         yield "a change from an earlier version, and its rollback; pass --from"
     if left_out := _list_left_out(logbook):
-        yield f"what --only left out: {', '.join(left_out)}"
+        flag = "--shard" if logbook.share else "--failed" if logbook.repeated else "--only"
+        yield f"what {flag} left out: {', '.join(left_out)}"
     runs = (each.attempt.evidence for each in records if each.planned.scenario.teaches)
     used = {one.dependency for each in runs if each for one in each.exchanges if one.workload in each.workers}
     for name in sorted({each.dependency for each in list_lessons(records) if each.lesson is Lesson.UNNEEDED} - used):
@@ -85,6 +87,8 @@ def list_unrun(topology: Topology, records: Sequence[Record], only: Sequence[Pla
         own = [each for each in records if selects(topology, wanted, each.planned)]
         if not own:
             yield f"--only {wanted} could not run: the application has no workload or dependency that it may disturb"
+        elif all(each.attempt.has_met(Reason.SKIPPED) for each in own):
+            continue
         elif all(each.attempt.outcome == "not covered" for each in own) and wanted.name not in names:
             yield f"--only {wanted} could not run: {own[0].attempt.text}"
 

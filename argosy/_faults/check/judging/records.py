@@ -13,7 +13,7 @@ from argosy._faults.engine import needs
 from argosy._faults.engine.evidence import Cause, Evidence, Failure, Symptom
 from argosy._faults.engine.learnt import Fact
 
-_WORST_FIRST: Final = ("failed", "inconclusive", "accepted", "passed", "not covered")
+_WORST_FIRST: Final = ("failed", "inconclusive", "at risk", "accepted", "passed", "not covered")
 
 
 class TrialResult(NamedTuple):
@@ -82,7 +82,13 @@ def _list_defects(logbook: Logbook, accepts: Accepts) -> Iterator[Record]:
 
 def list_shown(records: Sequence[Record], only: Sequence[Planned]) -> list[Record]:
     """Return the records that a report lists. The time without faults must add something, or be asked for."""
-    shown = [each for each in records if each.planned != WITHOUT_FAULTS]
+    shown = []
+    for same in group(
+        (each for each in records if each.planned != WITHOUT_FAULTS), lambda each: each.planned
+    ).values():
+        # Several shards run a scenario if others build on it. The worst counts, and any that has found more.
+        worst, *others = sorted(same, key=lambda each: _WORST_FIRST.index(each.attempt.outcome))
+        shown += [worst, *(each for each in others if not each.attempt.keys <= worst.attempt.keys)]
     calm = (each for each in records if each.planned == WITHOUT_FAULTS)
     for record in sorted(calm, key=lambda each: _WORST_FIRST.index(each.attempt.outcome)):
         attempt, listed = record.attempt, [each.attempt.outcome for each in shown if each.planned == WITHOUT_FAULTS]

@@ -4,6 +4,7 @@ The flags, the keys of `argosy-check.yaml`, its schema, the keywords of `Cluster
 follow from these fields. `--help` imports this module, so it imports the code that parses values only on use.
 """
 
+import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 MAX_REQUESTS: Final = 20
 MAX_JOBS: Final = 16
+MAX_SHARDS: Final = 100
 _request: Final = partial(option, heading="Request")
 _cluster: Final = partial(option, heading="Temporary cluster")
 _chart: Final = partial(_cluster, heading="Chart")
@@ -37,6 +39,30 @@ MAX_DOWNTIME: Final = Option(
     "recover.", Kind.DURATION, "DURATION", heading="Scenario", limits=(0.001, 3600),
     description="How long this singleton may have no serving pod, such as 30s. By default, it only has to recover.",
 )  # fmt: skip
+SKIP_REASON: Final = Option(
+    "--skip-reason", "", "Why the --skip before it is left out.", metavar="TEXT", heading="Scenario", key="reason",
+    description="Why it is left out. The report repeats this.", is_required=True,
+)  # fmt: skip
+
+
+@dataclass(frozen=True)
+class Skip:
+    """One scenario of `--skip`, with the reason that follows it."""
+
+    scenario: str
+    reason: str = ""
+
+
+@dataclass(frozen=True)
+class Shard:
+    """The value of `--shard`."""
+
+    number: int
+    """It counts from 1."""
+    count: int
+
+    def __str__(self) -> str:
+        return f"{self.number}/{self.count}"
 
 
 @dataclass(frozen=True)
@@ -93,6 +119,9 @@ class Installation:
         "--provided", (), "A Secret, ConfigMap, PVC or ServiceAccount that the chart lacks and production provides, "
         "such as secret/db. It gets a stand-in.", Kind.OBJECTS, "KIND/NAME", adds_to_file=True)
     is_kept: bool = _cluster("--keep", False, "Leave the temporary cluster running.", is_replayed=False)
+    is_reused: bool = _cluster(
+        "--reuse", False, "Install on the cluster that the last check here has kept, and keep it. Start a new one if "
+        "that could change the verdict.", is_replayed=False)
     has_uplink: bool = _cluster(
         "--no-uplink", True, "Give the temporary cluster no outbound access, even for image pulls.")
     allowed_hosts: Sequence[str] = _cluster(
@@ -117,12 +146,19 @@ class Installation:
     released_images: Sequence[str] = _released(
         "--from-image", (), "An archive or a Docker or Podman image that the released version runs.", Kind.IMAGE,
         "IMAGE", key="fromImages")
+    reused_name: str = ""
+    """The kept cluster that `--name` has chosen for `--reuse`."""
 
     @property
     def has_released(self) -> bool:
         """Whether it names a released version, from which the change is tested."""
         chart = self.released_chart, self.released_version, self.released_values, self.released_settings
         return any((self.released_ref, *chart, self.released_texts, self.released_images))
+
+    @property
+    def is_for_viewing(self) -> bool:
+        """Whether the cluster is kept to be looked at. With `--reuse`, it must give the verdict of any other."""
+        return self.is_kept and not self.is_reused
 
     @property
     def locations(self) -> list[str]:
@@ -170,6 +206,16 @@ class CheckOptions:
     only: Sequence[str] = _scenario(
         "--only", (), "Run only this scenario, such as rollout or dependency-hangs:db. The guide and any wrong name "
         "list them.", Kind.SCENARIOS, "KIND[:SUBJECT]")
+    skip: Sequence[Skip] = _scenario(
+        "--skip", (), "Leave out this scenario, such as scale-down or rollout:admin.", Kind.SKIPS, "KIND[:SUBJECT]",
+        first_key="scenario", followers=[SKIP_REASON], adds_to_file=True,
+        description="The scenarios that are left out, each with a reason.")
+    failed: bool = _scenario(
+        "--failed", False, "Run only what failed or was inconclusive in the last saved run.", is_in_file=False,
+        is_replayed=False)
+    shard: Shard | None = _scenario(  # noqa: RUF009
+        "--shard", "", "Run only this share of the scenarios, such as 1/3. `argosy judge` gives the verdict for all.",
+        Kind.SHARD, "K/N", is_in_file=False, is_replayed=False)
     learnt: Sequence[str] = _scenario(
         "--learnt", (), "What earlier scenarios have shown. Replay commands pass this.", metavar="FACT",
         is_in_file=False)
@@ -201,6 +247,12 @@ class CheckOptions:
     """The facts that `learnt` names."""
     policy: Policy | None = None
     """What `accept`, `strict` and the file let pass."""
+
+    @property
+    def origin(self) -> str:
+        """The path by which a later run knows this check: that of its file, or else of the working directory."""
+        # A check runs in its file's directory.
+        return os.path.abspath(os.path.basename(self.file.path) if self.file else os.curdir)
 
     def normalize(self) -> CheckOptions:
         """Return the options with all values parsed, and keep those that may be secret out of all output.

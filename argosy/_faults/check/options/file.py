@@ -3,8 +3,9 @@
 import contextlib
 import os
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import UTC, date, datetime
-from typing import Any
+from typing import Any, Final
 
 from argosy._base.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents, read_text
 from argosy._base.config_file.schema import (
@@ -19,12 +20,15 @@ from argosy._base.config_file.schema import (
 from argosy._base.errors import UserError, describe_error
 from argosy._base.host import real_host
 from argosy._faults.check.judging.acceptance import Acceptance, parse_findings
-from argosy._faults.check.options import BY_FLAG, FILE_OPTIONS, schema, variables
-from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, UsedFile
+from argosy._faults.check.options import BY_FLAG, FILE_OPTIONS, Installation, schema, variables
+from argosy._faults.check.options.option import FILE_NAME, Given, Kind, Option, UsedFile, list_options
+from argosy._faults.check.options.relocation import may_be_remote, relocate
 from argosy._faults.check.options.settings import AS_TEXT, guess_type
 from argosy._faults.check.options.values import parse_value
 from argosy._faults.engine.traffic.sending import parse_requests
 from argosy._faults.report.files import DEFAULT_DIRECTORY
+
+MAX_DEPTH: Final = 16
 
 
 @contextlib.contextmanager
@@ -43,24 +47,94 @@ def use_file(typed: Sequence[Given]) -> Iterator[tuple[UsedFile, list[Given]]]:
         raise ValueError(
             f"--config {path}: expected a regular file, because paths are relative to it and replays read it again"
         )
-    documents = parse_documents(path, read_text(path))
-    if len(documents) > 1:
-        raise ConfigFileError(f"{documents[1].format_location(())}: expected one document; remove the --- before it")
     used = [each for each in FILE_OPTIONS if each.adds_to_file or last.keys().isdisjoint((each.flag, each.opposite))]
-    directory, before, after = os.path.dirname(os.path.abspath(path)), [], list(typed)
+    layers, before, after = _list_layers(path), [], list(typed)
+    unused = []
+    if "--name" in last and last.keys().isdisjoint(("--filename", "--reuse")):
+        # The user means the application that runs there, so nothing is installed.
+        keys = {each.key for each in (*list_options(Installation), BY_FLAG["--jobs"])}
+        unused = sorted(keys & {key for each in layers for key in each.values})
+        used = [each for each in used if each.key not in keys]
+    directory = os.path.dirname(os.path.abspath(path))
     if is_elsewhere := directory != os.getcwd():
         before, after = [_anchor(Given("--report", f"{DEFAULT_DIRECTORY}/"))], list(map(_anchor, typed))
     # Commands and requests may name files in any way, so only the working directory makes all of them relative.
     with contextlib.chdir(directory):
-        own, accepted = _Reader(documents[0]).read(used) if documents else ([], [])
+        own, accepted = _merge(layers, used)
         own = [_anchor(each) if is_elsewhere and BY_FLAG[each.flag].kind is Kind.OUTPUT else each for each in own]
-        yield UsedFile(path, typed, accepted), [*before, *own, *after]
+        yield UsedFile(path, typed, accepted, unused), [*before, *own, *after]
 
 
 def read_keys(path: str, flags: Sequence[str]) -> list[Given]:
     """Return the flags for some keys of a file, whose paths need not exist. Raises as `use_file` does."""
-    documents = parse_documents(path, read_text(path))
-    return _Reader(documents[0], checks_values=False).read([BY_FLAG[each] for each in flags])[0] if documents else []
+    return _merge(_list_layers(path, checks_values=False), [BY_FLAG[each] for each in flags])[0]
+
+
+@dataclass(frozen=True)
+class _Layer:
+    """The check's file, or one that it extends."""
+
+    reader: _Reader
+    values: Mapping[str, Any]
+    directory: str
+    is_inherited: bool
+
+
+def _list_layers(first: str, *, checks_values: bool = True) -> list[_Layer]:
+    """Return a file after all that it extends, each only once. Raises ConfigFileError or OSError."""
+    layers: dict[str, _Layer] = {}
+
+    def add(path: str, chain: Mapping[str, str]) -> None:
+        """`chain` has the names of this file and of those that lead to it, by their real paths."""
+        documents = parse_documents(path, read_text(path))
+        if len(documents) > 1:
+            where = documents[1].format_location(())
+            raise ConfigFileError(f"{where}: expected one document; remove the --- before it")
+        reader = _Reader(documents[0] if documents else Document(path, {}), checks_values=checks_values)
+        values, directory = reader.validate(), os.path.realpath(os.path.dirname(path))
+        for at, name in enumerate(values.get(schema.EXTENDS, ())):
+            base = os.path.relpath(os.path.join(directory, os.path.expanduser(name.strip())))
+            if problem := _find_problem(name, base, chain):
+                reader.report.add_error((schema.EXTENDS, at), problem)
+            elif (real := os.path.realpath(base)) not in layers:
+                add(base, {**chain, real: base})
+        reader.report.raise_if_invalid()
+        layers[os.path.realpath(path)] = _Layer(reader, values, directory, len(chain) > 1)
+
+    add(first, {os.path.realpath(first): first})
+    return list(layers.values())
+
+
+def _find_problem(name: str, path: str, chain: Mapping[str, str]) -> str | None:
+    """Return why the last file of a chain cannot extend another."""
+    if "://" in name:
+        return "only files can be extended, so download it first"
+    if not os.path.isfile(path):
+        return f"{name}: there is no file {os.path.abspath(path)}"
+    if os.path.realpath(path) in chain:
+        return f"the files form a cycle: {' extends '.join([*chain.values(), path])}"
+    return f"more than {MAX_DEPTH} files extend each other" if len(chain) >= MAX_DEPTH else None
+
+
+def _merge(layers: Sequence[_Layer], options: Sequence[Option]) -> tuple[list[Given], list[Acceptance]]:
+    """Return the flags for these options, with paths from the working directory, and the accepted findings."""
+    given, accepted = list[Given](), list[Acceptance]()
+    for at, layer in enumerate(layers):
+        replaced = {key for each in layers[at + 1 :] for key in each.values}
+        own = [each for each in options if each.adds_to_file or each.kind is Kind.HEADER or each.key not in replaced]
+        way = os.path.relpath(layer.directory)
+        with contextlib.chdir(layer.directory):
+            flags, entries = layer.reader.read(layer.values, own)
+            flags = [relocate(each, way) for each in flags]
+        headers = set(map(_name_header, flags)) - {None}
+        given = [*(each for each in given if _name_header(each) not in headers), *flags]
+        accepted += [replace(each, is_inherited=layer.is_inherited) for each in entries]
+    return given, accepted
+
+
+def _name_header(given: Given) -> str | None:
+    is_header = BY_FLAG[given.flag].kind is Kind.HEADER
+    return (given.value or "").partition(":")[0].strip().lower() if is_header else None
 
 
 def _anchor(given: Given) -> Given:
@@ -80,9 +154,9 @@ class _Reader:
         self._document, self._checks_values = document, checks_values
         self.report = ValidationReport(document)
 
-    def read(self, options: Sequence[Option]) -> tuple[list[Given], list[Acceptance]]:
+    def read(self, values: Mapping[str, Any], options: Sequence[Option]) -> tuple[list[Given], list[Acceptance]]:
         """Return the flags for these options, and the accepted findings. Raises ConfigFileError."""
-        values, key = self.validate(), BY_FLAG["--accept"].key
+        key = BY_FLAG["--accept"].key
         given = list(self.list_flags([each for each in options if each.key != key], values, ()))
         accepted = list(self.list_acceptances(values.get(key, ()), key))
         self.report.raise_if_invalid()
@@ -90,7 +164,7 @@ class _Reader:
 
     def validate(self) -> dict[str, Any]:
         """Return the file's values in their long forms. Raises ConfigFileError."""
-        record, data = schema.build_record(FILE_OPTIONS), self._document.data
+        record, data = schema.build_record(), self._document.data
         if not isinstance(data, dict):
             raise ConfigFileError(f"{self._document.format_location(())}: expected keys, such as `install: ./chart`")
         data = dict(data)
@@ -176,7 +250,7 @@ class _Reader:
             text = variables.expand(option, text.strip(), os.environ)
             if text and self._checks_values:
                 _check(option, text)
-            elif not text and option.is_list:
+            elif not text and (option.is_list or option.is_required):
                 raise ValueError("is empty")
         except (UserError, ValueError) as error:
             self.report.add_error(path, describe_error(error).removeprefix(option.flag).lstrip(": "))
@@ -207,8 +281,7 @@ class _Reader:
 def _check(option: Option, text: str) -> None:
     """Raise UserError or ValueError for a wrong value now, while its line is known."""
     parse_value(option, text)
-    may_be_remote = "://" in text or (text.count("/") == 1 and not text.startswith((".", "/", "~")))
-    is_path = option.kind is Kind.INPUT or (option.kind is Kind.SOURCE and not may_be_remote)
+    is_path = option.kind is Kind.INPUT or (option.kind is Kind.SOURCE and not may_be_remote(text))
     if option.kind is Kind.REQUEST:
         parse_requests([text], ())
     elif option.kind is Kind.HEADER:

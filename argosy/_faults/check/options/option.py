@@ -22,6 +22,8 @@ class Kind(Enum):
     SINGLETONS = auto()
     OBJECTS = auto()
     SCENARIOS = auto()
+    SKIPS = auto()
+    SHARD = auto()
     FINDINGS = auto()
     DURATION = auto()
     FORMAT = auto()
@@ -64,8 +66,10 @@ class Option:
     limits: tuple[float, float] | None = None
     is_in_file: bool = True
     is_replayed: bool = True
+    is_required: bool = False
+    """Whether each value of the option that it follows needs it."""
     adds_to_file: bool = False
-    """Whether its flag adds to the file's values. Otherwise, it replaces them."""
+    """Whether its flag adds to the file's values, and a file to those that it extends, or replaces them."""
     name: str = ""
     """The field that has its value."""
 
@@ -80,9 +84,14 @@ class Option:
         return isinstance(self.default, tuple)
 
     @property
+    def is_switch(self) -> bool:
+        """Whether its flag takes no value."""
+        return isinstance(self.default, bool)
+
+    @property
     def opposite(self) -> str:
         """The flag that undoes a switch of the file, or an empty string."""
-        if not isinstance(self.default, bool) or not self.is_in_file:
+        if not self.is_switch or not self.is_in_file:
             return ""
         return self.flag.replace("--no-", "--") if self.default else self.flag.replace("--", "--no-")
 
@@ -91,7 +100,7 @@ class Option:
         """The default as a user would write it."""
         if self.kind is Kind.DURATION:
             return f"{self.default:g}s" if self.default else ""
-        return False if isinstance(self.default, bool) else self.default
+        return False if self.is_switch else self.default
 
 
 def option(flag: str, default: Any, *arguments: Any, **settings: Any) -> Any:
@@ -126,6 +135,8 @@ class UsedFile:
     given: Sequence[Given] = field(default=(), repr=False)
     """The command line, as it was typed."""
     accepted: Sequence[Acceptance] = ()
+    unused: Sequence[str] = ()
+    """Its keys for a temporary cluster, if `--name` has chosen one that runs instead."""
 
 
 def group(given: Sequence[Given], leader: Option) -> list[tuple[str, list[Given]]]:

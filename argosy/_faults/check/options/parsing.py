@@ -8,7 +8,16 @@ from typing import Any
 from argosy._diagnosis.given_values import GivenValues
 from argosy._diagnosis.recording import secret_values
 from argosy._faults.check.judging.acceptance import Acceptance, Policy
-from argosy._faults.check.options import BY_FLAG, MAX_REQUESTS, CheckOptions, Installation, Singleton, Source
+from argosy._faults.check.options import (
+    BY_FLAG,
+    MAX_REQUESTS,
+    SKIP_REASON,
+    CheckOptions,
+    Installation,
+    Singleton,
+    Skip,
+    Source,
+)
 from argosy._faults.check.options.option import FILE_NAME, Given, Kind, UsedFile, group, list_options
 from argosy._faults.check.options.replay import list_flags
 from argosy._faults.check.options.settings import drop_overridden
@@ -28,12 +37,19 @@ def read_flags(given: Sequence[Given], file: UsedFile | None = None) -> CheckOpt
     installation = Installation(**_read_fields(Installation, given))
     if not installation.sources and installation != Installation(has_uplink=installation.has_uplink):
         raise ValueError(
-            "--image, --patch, --setup, --provided, --keep, --allow-host and --from are for a temporary cluster, "
-            "so they need -f"
+            "--image, --patch, --setup, --provided, --keep, --reuse, --allow-host and --from are for a temporary "
+            "cluster, so they need -f"
         )
     if installation.allowed_hosts and not installation.has_uplink:
         raise ValueError("--allow-host cannot be used with --no-uplink, which lets nothing leave the cluster")
     fields = _read_fields(CheckOptions, given)
+    if installation.is_reused:
+        installation = replace(installation, is_kept=True, reused_name=fields.pop("name", ""))
+    elif installation.sources and "name" in fields:
+        raise ValueError(
+            f"--name {fields['name']} names a cluster that runs, but -f installs on a temporary one; "
+            "leave out one of them, or add --reuse if a check has kept that cluster"
+        )
     return CheckOptions(**fields, installation=installation if installation.sources else None, file=file)
 
 
@@ -47,10 +63,12 @@ def _read_fields(record: type, given: Sequence[Given]) -> dict[str, Any]:
             elif option.kind is Kind.SINGLETONS:
                 limit: Any = own[-1].value if own else None  # It is text until `normalize` has parsed it.
                 values.append(Singleton(text, limit))
+            elif option.kind is Kind.SKIPS:
+                values.append(Skip(text, (own[-1].value or "") if own else ""))
             else:
                 values.append(add_eventually(text, [each.value or "" for each in own]))
         if switches := [
-            each.flag for each in given if option.opposite and each.flag in (option.flag, option.opposite)
+            each.flag for each in given if option.is_switch and each.flag in (option.flag, option.opposite)
         ]:
             fields[option.name] = option.default != (switches[-1] == option.flag)
         elif values and (option.is_list or values[-1]):
@@ -75,8 +93,9 @@ def _parse_fields[T: (CheckOptions, Installation, Source)](record: T) -> T:
         value = getattr(record, option.name)
         if option.kind is Kind.SOURCE:
             fields[option.name] = list(map(_parse_fields, value))
-        elif option.kind is Kind.SINGLETONS and isinstance(value, Mapping):
-            fields[option.name] = [one for each in value.items() for one in parse_value(option, Singleton(*each))]
+        elif option.kind in (Kind.SINGLETONS, Kind.SKIPS) and isinstance(value, Mapping):
+            entry = Skip if option.kind is Kind.SKIPS else Singleton
+            fields[option.name] = [one for each in value.items() for one in parse_value(option, entry(*each))]
         elif option.is_list:
             fields[option.name] = [one for each in _as_list(value) for one in parse_value(option, each)]
         elif value not in ("", None):
@@ -116,7 +135,7 @@ def _build_policy(options: CheckOptions) -> Policy:
     if (file := options.file) is None:
         return Policy(accepted, options.strict)
     # With --keep, the experiments that harm the application are left out.
-    is_narrowed = any(each.flag in ("--only", "--keep", "targets") for each in file.given)
+    is_narrowed = any(each.flag in ("--only", "--skip", "--failed", "--keep", "targets") for each in file.given)
     return Policy([*file.accepted, *accepted], options.strict, file.path, is_narrowed)
 
 
@@ -137,8 +156,22 @@ def _remember(flags: Sequence[Given]) -> None:
     given.remember()
 
 
+def _validate_selection(options: CheckOptions) -> None:
+    if silent := [each.scenario for each in options.skip if not each.reason]:
+        raise FaultError(f"--skip {silent[0]} needs a {SKIP_REASON.flag} after it, which the report repeats")
+    if options.shard and not options.installation:
+        raise FaultError("--shard needs -f, which proves that all shards have checked the same application")
+    has_typed_only = "--only" in dict(options.file.given) if options.file else options.only
+    if options.failed and has_typed_only:
+        raise FaultError("--failed chooses the scenarios, so it cannot be used with --only")
+    if options.shard and options.failed:
+        raise FaultError("--failed cannot be used with --shard, because shards add up to a whole check")
+
+
 def _validate(options: CheckOptions) -> None:
     if not options.targets and not options.installation:
+        if options.file and options.file.unused:
+            raise FaultError("--name checks a cluster that runs, so name the application too, such as helm/shop")
         if options.file:
             raise FaultError(f"{options.file.path} names no application; add `install` or `targets`")
         raise FaultError(
@@ -147,6 +180,7 @@ def _validate(options: CheckOptions) -> None:
         )
     if options.jobs > 1 and not options.installation:
         raise FaultError(f"--jobs {options.jobs}: temporary clusters need -f")
+    _validate_selection(options)
     if len(options.parsed_requests) > MAX_REQUESTS:
         raise FaultError(f"pass at most {MAX_REQUESTS} requests")
     if options.recovery_timeout_s <= options.timeout_s:

@@ -7,7 +7,16 @@ from dataclasses import replace
 
 from argosy._base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
 from argosy._diagnosis.given_values import GivenValues
-from argosy._faults.check.options import BY_FLAG, MAX_DOWNTIME, CheckOptions, Installation, Singleton, Source
+from argosy._faults.check.options import (
+    BY_FLAG,
+    MAX_DOWNTIME,
+    SKIP_REASON,
+    CheckOptions,
+    Installation,
+    Singleton,
+    Skip,
+    Source,
+)
 from argosy._faults.check.options.option import FILE_NAME, Given, list_options
 from argosy._faults.check.options.values import format_value, hide_value
 from argosy._faults.check.planning import Planned
@@ -29,8 +38,10 @@ def list_flags(record: CheckOptions | Installation | Source) -> list[Given]:
                 flags.append(Given(option.flag, each.workload))
                 if each.max_downtime_s is not None:
                     flags.append(Given(MAX_DOWNTIME.flag, format_value(MAX_DOWNTIME, each.max_downtime_s)))
+            elif isinstance(each, Skip):
+                flags += [Given(option.flag, each.scenario), Given(SKIP_REASON.flag, each.reason)]
             else:
-                flags.append(Given(option.flag, None if option.opposite else format_value(option, each)))
+                flags.append(Given(option.flag, None if option.is_switch else format_value(option, each)))
     return flags
 
 
@@ -39,6 +50,8 @@ def format_command(cluster: str, options: CheckOptions, only: Sequence[Planned],
     added = [Given("--learnt", each) for each in sorted(map(str, learnt.facts if learnt else ()))]
     added += [Given("--only", str(each)) for each in only]
     dropped = {each.flag for each in added} | {each.flag for each in BY_FLAG.values() if not each.is_replayed}
+    if options.installation:
+        dropped.add("--name")  # It belongs to --reuse.
     if only:
         dropped.add("--strict")
     if options.file:  # What was typed leaves the file's options and their secrets in their places.

@@ -5,7 +5,6 @@ The same fields validate a file and become the JSON schema for editors.
 
 import json
 import math
-from collections.abc import Sequence
 from typing import Any, Final
 
 from argosy._base.config_file.schema import (
@@ -30,11 +29,17 @@ _ACCEPTANCE: Final = RecordType(
         Field("expires", StringType(), "The last day on which it is accepted, in UTC, such as 2027-06-30."),
     )
 )
+EXTENDS: Final = "extends"
 
 
-def build_record(options: Sequence[Option]) -> RecordType:
+def build_record() -> RecordType:
     """Return the schema of the file."""
-    return RecordType([Field(each.key, _choose_type(each), each.description, flag=each.flag) for each in options])
+    extends = Field(EXTENDS, ListType(StringType()), "Other check files, whose keys count unless this one has them.")
+    return RecordType([extends, *map(_build_field, FILE_OPTIONS)])
+
+
+def _build_field(option: Option) -> Field:
+    return Field(option.key, _choose_type(option), option.description, flag=option.flag, required=option.is_required)
 
 
 def _choose_type(option: Option) -> SchemaType:
@@ -42,7 +47,7 @@ def _choose_type(option: Option) -> SchemaType:
         return ListType(_ACCEPTANCE)
     if option.followers:
         first = Field(option.first_key, StringType(), option.help, required=True)
-        return ListType(RecordType([first, *build_record(option.followers).fields]))
+        return ListType(RecordType([first, *map(_build_field, option.followers)]))
     if option.kind in SEPARATORS:
         return MapType(StringType())
     if option.is_list:
@@ -62,7 +67,7 @@ def find_short_key(record: RecordType) -> str | None:
 
 def format_json_schema() -> str:
     """Return the JSON schema of the file. It has draft 7, which editors know best."""
-    schema = _describe(build_record(FILE_OPTIONS))
+    schema = _describe(build_record())
     for each in FILE_OPTIONS:
         if each.shown_default:
             schema["properties"][each.key]["default"] = each.shown_default

@@ -1,15 +1,16 @@
 """Parses one value of an option, writes it as text again, and hides the parts of it that may be secret."""
 
 import os
+import re
 import shlex
 from typing import Any
 
 from argosy._diagnosis.given_values import GivenValues
 from argosy._faults.check.judging.acceptance import parse_findings
-from argosy._faults.check.options import MAX_DOWNTIME, Singleton
+from argosy._faults.check.options import MAX_DOWNTIME, MAX_SHARDS, Shard, Singleton, Skip
 from argosy._faults.check.options.option import Kind, Option
 from argosy._faults.check.options.provided import parse_provided
-from argosy._faults.check.planning import parse_planned
+from argosy._faults.check.planning import parse_planned, split_name
 from argosy._faults.engine.changes.commands import format_step, parse_command, split_command
 from argosy._faults.engine.traffic import eventually
 from argosy._kube.objects import durations
@@ -30,6 +31,10 @@ def parse_value(option: Option, value: Any) -> list[Any]:
             return names
         case Kind.SINGLETONS:
             return _parse_singletons(value)
+        case Kind.SKIPS:
+            return _parse_skips(value)
+        case Kind.SHARD:
+            return [_parse_shard(str(value))]
         case Kind.OBJECTS:
             return [parse_provided(each, option.flag) for each in _split(value)]
         case Kind.FINDINGS:
@@ -53,6 +58,23 @@ def _parse_singletons(value: object) -> list[Singleton]:
         raise FaultError(f"singletons: expected names, or a mapping from names to seconds, but got {value!r}")
     limit_s = None if given.max_downtime_s is None else _parse_number(MAX_DOWNTIME, given.max_downtime_s)
     return [Singleton(each, limit_s) for each in _split(given.workload)]
+
+
+def _parse_skips(value: object) -> list[Skip]:
+    given = Skip(value) if isinstance(value, str) else value
+    if not isinstance(given, Skip):
+        raise FaultError(f"skip: expected a mapping from scenarios to reasons, but got {value!r}")
+    names = [":".join(split_name(each, "--skip", is_skip=True)).rstrip(":") for each in _split(given.scenario)]
+    if not names:
+        raise FaultError("--skip: expected a scenario, such as scale-down")
+    return [Skip(each, " ".join((given.reason or "").split())) for each in names]
+
+
+def _parse_shard(text: str) -> Shard:
+    found = re.fullmatch(r"\s*(\d{1,9})\s*/\s*(\d{1,9})\s*", text)
+    if not found or not 1 <= int(found[1]) <= int(found[2]) <= MAX_SHARDS:
+        raise FaultError(f"--shard {text}: expected K/N such as 1/3, with K from 1 to N and N up to {MAX_SHARDS}")
+    return Shard(int(found[1]), int(found[2]))
 
 
 def _parse_number(option: Option, value: str | float) -> float:

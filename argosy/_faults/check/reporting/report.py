@@ -15,6 +15,7 @@ from argosy._faults.check.judging.acceptance import Policy, format_entries
 from argosy._faults.check.judging.conclusion import Conclusion, list_passed_fixes
 from argosy._faults.check.judging.records import Record
 from argosy._faults.check.judging.refusals import describe_refusals
+from argosy._faults.check.logbook import Reason
 from argosy._faults.check.planning import SCENARIOS
 from argosy._faults.check.reporting import saved_run
 from argosy._faults.check.reporting.lost_keys import list_lost_keys
@@ -108,9 +109,10 @@ def _offer_entries(report: Report, policy: Policy) -> Accepting | None:
     entries = {each.finding for each in policy.accepted if each.place}
     if not policy.file or not (names := [each for each in names if each.lower() not in entries]):
         return None
-    where = f"under `accepted` in {policy.file}" if entries else f"to {policy.file}"
+    has_key = any(each.place and not each.is_inherited for each in policy.accepted)
+    where = f"under `accepted` in {policy.file}" if has_key else f"to {policy.file}"
     text = f"To accept what has failed, add this {where}, with your reasons:"
-    return Accepting(text, format_entries(names, has_key=bool(entries)))
+    return Accepting(text, format_entries(names, has_key=has_key))
 
 
 def _is_too_long(report: Report) -> bool:
@@ -122,7 +124,8 @@ def _build_report(conclusion: Conclusion, result: CheckResult) -> Report:
     counts = Counter(each.outcome for each in result.scenarios)
     totals = ", ".join(f"{counts[outcome]} {outcome}" for outcome in LABELS if counts[outcome])
     minutes, seconds = divmod(round(result.elapsed_s), 60)
-    condition = describe_condition(result, conclusion.logbook.patches)
+    skipped = sum(each.attempt.has_met(Reason.SKIPPED) for each in conclusion.records)
+    condition = describe_condition(result, conclusion.logbook.patches, skipped)
     news = "" if conclusion.logbook.released is None else describe_news(result)
     last = ", ".join(filter(None, [result.target, news, condition, f"after {minutes} min {seconds} s"]))
     if totals:

@@ -8,8 +8,10 @@ import dataclasses
 import enum
 import functools
 import lzma
+import os
 from collections.abc import Iterable, Mapping
 from datetime import date
+from pathlib import Path
 from typing import Any, Final
 
 import msgspec
@@ -80,6 +82,17 @@ def read(path: str) -> SavedRun:
     return saved
 
 
+def list_files(paths: Iterable[str]) -> list[str]:
+    """Return these paths, with the saved runs below each directory in its place. Raises UserError."""
+    files = []
+    for path in paths:
+        found = sorted(map(str, Path(path).rglob(f"*{SUFFIX}"))) if os.path.isdir(path) else [path]
+        if not found:
+            raise UserError(f"{path} has no saved run, whose name would end in {SUFFIX}")
+        files += found
+    return files
+
+
 def _restore(logbook: Logbook) -> None:
     """Add what the file leaves out. Raises LookupError for an unknown scenario or run."""
     numbers = [
@@ -87,6 +100,7 @@ def _restore(logbook: Logbook) -> None:
         *(each.run or 0 for each in logbook.trials),
     ]
     planned = (*logbook.only, *logbook.applicable, *logbook.plan, *(each.planned for each in logbook.runs))
+    planned += tuple(logbook.share.whole if logbook.share else ())
     if unknown := [each.kind for each in planned if each.kind not in SCENARIOS and not each.follows]:
         raise LookupError(f"this release has no scenario {unknown[0]}")
     if max(numbers, default=-1) >= len(logbook.runs) or any(

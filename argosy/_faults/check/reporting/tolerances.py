@@ -11,8 +11,13 @@ SINGLETON: Final = "singleton"
 """The name of the allowance for the workloads that the user has declared singletons."""
 
 
-def describe_condition(result: CheckResult, patches: Sequence[str]) -> str:
+def describe_condition(result: CheckResult, patches: Sequence[str], skipped: int = 0) -> str:
     """Return what a verdict depends on, such as `only with the patch a.yaml and 1 accepted finding`, if anything."""
+    part = f"in {result.part}, which is not a whole check" if result.part else ""
+    return ", ".join(filter(None, [part, _describe_exceptions(result, patches, skipped)]))
+
+
+def _describe_exceptions(result: CheckResult, patches: Sequence[str], skipped: int) -> str:
     parts = []
     if patches:
         parts.append(f"the {'patch' if len(patches) == 1 else 'patches'} {', '.join(patches)}")
@@ -30,6 +35,8 @@ def describe_condition(result: CheckResult, patches: Sequence[str]) -> str:
         parts.append(pluralize(len(result.risks), "accepted risk"))
     if any(each.allowance == SINGLETON for scenario in result.scenarios for each in scenario.excused):
         parts.append("the downtime of declared singletons")
+    if skipped:
+        parts.append(pluralize(skipped, "skipped scenario"))
     return f"only with {' and '.join(parts)}" if parts else ""
 
 

@@ -1,8 +1,13 @@
-"""Chooses how many temporary clusters a check uses, from what the first one takes of this machine."""
+"""Chooses how many temporary clusters a check begins with, and when there is room for one more or one fewer."""
 
+import asyncio
 import functools
 import math
 import re
+import statistics
+from collections import deque
+from collections.abc import Callable, Sequence
+from enum import Enum, auto
 from pathlib import Path
 from typing import Final
 
@@ -19,6 +24,20 @@ MEMORY_MARGIN: Final = 2.0
 """A rollout may double an application's pods."""
 MIN_MEMORY_BYTES: Final = 512 << 20
 MEASURING_S: Final = 2.0
+SAMPLE_S: Final = 5.0
+SAMPLES_TO_ADD: Final = 3
+SAMPLES_TO_RETIRE: Final = 6
+"""A rollout takes all CPUs for some seconds, and a cluster that was retired is costly to get back."""
+MAX_USE_AFTER_ADDING: Final = 0.7
+"""The share of the CPUs that the clusters may use on average, with their scenarios, once there is one more."""
+MIN_USE_TO_RETIRE: Final = 0.95
+
+
+class Move(Enum):
+    """A change of the number of clusters."""
+
+    ADD = auto()
+    RETIRE = auto()
 
 
 def read_free_bytes() -> int:
@@ -55,3 +74,31 @@ def choose_jobs(scenarios: int, cpu_use: float, used_bytes: int, free_bytes: int
     by_cpu = int(MAX_CPU_USE / max(cpu_use, 0.01))
     by_memory = 1 + int(free_bytes / (MEMORY_MARGIN * max(used_bytes, MIN_MEMORY_BYTES)))
     return max(1, min(MAX_DEFAULT_JOBS, math.ceil(scenarios / SCENARIOS_PER_JOB), by_cpu, by_memory))
+
+
+async def await_move(count_now: Callable[[], int | None], used_bytes: int) -> Move:
+    """Wait until this machine calls for another number of clusters, each of which takes `used_bytes`.
+
+    `count_now` returns their number, or None while one starts or is removed, which says nothing about the rest.
+    """
+    uses, before = deque[float](maxlen=SAMPLES_TO_RETIRE), read_cpu_times()
+    while True:
+        await asyncio.sleep(SAMPLE_S)
+        uses.append((now := read_cpu_times()).measure_use(before))
+        before = now
+        if (clusters := count_now()) is None:
+            uses.clear()
+        elif move := choose_move([*uses], clusters, used_bytes, read_free_bytes()):
+            return move
+
+
+def choose_move(uses: Sequence[float], clusters: int, used_bytes: int, free_bytes: int) -> Move | None:
+    """Return what to do, given the latest samples of the share of the CPUs that was in use."""
+    is_saturated = len(uses) >= SAMPLES_TO_RETIRE and statistics.fmean(uses) > MIN_USE_TO_RETIRE
+    if is_saturated or free_bytes < MIN_MEMORY_BYTES:
+        return Move.RETIRE if clusters > 1 else None
+    if len(uses) < SAMPLES_TO_ADD or clusters >= MAX_DEFAULT_JOBS:
+        return None
+    # All use is taken for that of the clusters, which errs towards fewer.
+    has_cpu = statistics.fmean(uses[-SAMPLES_TO_ADD:]) * (clusters + 1) / clusters <= MAX_USE_AFTER_ADDING
+    return Move.ADD if has_cpu and free_bytes >= MEMORY_MARGIN * max(used_bytes, MIN_MEMORY_BYTES) else None

@@ -12,8 +12,8 @@ from argosy._faults.check.running.turns import Turn, Turns
 class Fixes:
     """The trials on one state of the manifests. Each patch is on at most one cluster at a time."""
 
-    def __init__(self, turns: Turns[Lane], *, has_copies: bool) -> None:
-        self._turns, self._has_copies = turns, has_copies
+    def __init__(self, turns: Turns[Lane]) -> None:
+        self._turns = turns
         self._trials: list[Trial] = []
         self._by_patch = defaultdict[str, Series](Series)
 
@@ -49,8 +49,8 @@ class Fixes:
         async def try_on(lane: Lane) -> None:
             if not series.waiting:  # The cluster was lost only after the last trial.
                 return
-            lane.progress.title = f"fix of {series.waiting[0].record.title}" if self._has_copies else None
-            doubtful[:] = await try_fix(lane.attempts, series, is_alone=bool(doubtful) or not self._has_copies)
+            lane.progress.title = f"fix of {series.waiting[0].record.title}" if self._turns.is_shared else None
+            doubtful[:] = await try_fix(lane.attempts, series, is_alone=bool(doubtful) or not self._turns.is_shared)
             series.waiting.extendleft(reversed(doubtful))
             if doubtful:
                 lane.bench.say("  load could explain that; it will be tried again alone")

@@ -7,11 +7,13 @@ from typing import Final
 from argosy._faults.check.judging.attempts import Attempt, Finding
 from argosy._faults.check.judging.known import list_counterparts
 from argosy._faults.check.judging.records import Record, build_record, demote, list_lessons
-from argosy._faults.check.logbook import Decision, Obstacle, Reason, Role, Run
+from argosy._faults.check.logbook import Obstacle, Reason, Role
+from argosy._faults.check.options import Skip
 from argosy._faults.check.planning import Planned, list_applicable, plan_change
 from argosy._faults.check.running.attempts import Attempts
 from argosy._faults.check.running.stages import Orders
 from argosy._faults.check.running.versions import add_version, complete_topology
+from argosy._faults.check.selection import find_skip
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.learnt import Learnt
 from argosy._faults.report.model import LABELS
@@ -20,17 +22,17 @@ MAX_COMPARISONS: Final = 2
 """An old weakness need not show in every run."""
 
 
-async def run_change(attempts: Attempts, orders: Orders) -> None:
+async def run_change(attempts: Attempts, orders: Orders, skips: Sequence[Skip] = ()) -> None:
     """Upgrade to the new version and roll back, and enter the runs in the logbook. Raises Interrupted."""
     bench, logbook, accepts = attempts.bench, attempts.shared.logbook, orders.policy.accepts_finding
     logbook.plan += (plan := plan_change())
     attempts.repairs, is_broken = False, False
     for planned in plan:
+        obstacle = find_skip(bench.topology, skips, planned)
         if is_broken:
             obstacle = Obstacle(Reason.DOES_NOT_APPLY, "the new version never came to work")
-            logbook.decisions.append(
-                Decision(planned, [logbook.add_run(Run(planned, "", None, obstacle, attempts.version))])
-            )
+        if obstacle:
+            logbook.add_unrun(planned, obstacle, attempts.version)
             continue
         bench.say(f"{planned.name}: {planned.scenario.goal}")
         decision, runs = await attempts.decide(planned, orders.learnt, accepts)

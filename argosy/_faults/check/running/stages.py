@@ -6,6 +6,7 @@ import functools
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from argosy._base.tasks import background
 from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.attempts import Attempt
 from argosy._faults.check.judging.records import Record, build_record, find_cover, list_lessons
@@ -38,21 +39,47 @@ class Runner:
 
     def __init__(self, first: Attempts, orders: Orders, stages: Sequence[list[Planned]], *, has_copies: bool) -> None:
         self._orders, self._shared, self.progress = orders, first.shared, first.bench.progress
-        self._logbook, self._has_copies = first.shared.logbook, has_copies
+        self._logbook = first.shared.logbook
         self._passive = [each for each in stages[0] if each.scenario.is_passive]
         self._main, self._lasting = [each for each in stages[0] if each not in self._passive], stages[1:]
         self._plan = [each for stage in stages for each in stage]
         self._logbook.plan += [*self._plan, WITHOUT_FAULTS]
-        self._turns = Turns[Lane]([])
+        self._turns = Turns[Lane]([], is_shared=has_copies)
+        self._leaving: list[asyncio.Task[None]] = []
+        self._is_ending = False
         self._records: list[Record] = []
         self._begun: list[Planned] = []
         self._durations_s: list[float] = []
-        self._fixes = Fixes(self._turns, has_copies=has_copies)
+        self._fixes = Fixes(self._turns)
         self.add_lane(first)
 
     def add_lane(self, attempts: Attempts) -> None:
         """Put a cluster to use."""
         self._turns.add(Lane.open(attempts, self.progress, self._describe_rest))
+
+    @property
+    def lanes(self) -> int:
+        """How many clusters get work."""
+        return len(self._turns.lanes)
+
+    def expect_lane(self) -> None:
+        """Note that a further cluster is starting."""
+        self._turns.is_shared = True
+
+    def retire_lane(self, on_left: Callable[[Attempts], None]) -> bool:
+        """Take a cluster out of use if one can be spared. `on_left` gets it once it may be removed."""
+        if self._is_ending or (lane := self._turns.find_spare()) is None:
+            return False
+
+        async def leave() -> None:
+            await self._turns.await_idle(lane)
+            lane.progress.title = None
+            await self._close(lane)
+            on_left(lane.attempts)
+
+        self._turns.retire(lane)
+        self._leaving.append(asyncio.ensure_future(leave()))
+        return True
 
     def needs_lane(self) -> bool:
         """Return whether enough work will still be waiting once a further cluster has started."""
@@ -69,18 +96,22 @@ class Runner:
             try:
                 await self._turns.run_all([*map(self._run_main, self._main), self._run_lasting()])
             finally:
+                self._is_ending = True
                 for lane in self._turns.lanes:
                     lane.bench.is_ending, lane.progress.title = True, None
 
-        await self._turns.run_all([*map(self._run_passive, self._passive), run_active()])
-        await asyncio.gather(*map(self._close, self._turns.lanes))
+        try:
+            await self._turns.run_all([*map(self._run_passive, self._passive), run_active()])
+            await asyncio.gather(*map(self._close, self._turns.lanes), *self._leaving)
+        finally:
+            await background.cancel_and_wait(*self._leaving)
         self._logbook.is_finished = True
 
     async def _close(self, lane: Lane) -> None:
         """Account for a cluster's time between the scenarios."""
         with contextlib.suppress(Interrupted):  # The entrance notices Ctrl-C, and a lost cluster shows nothing.
             # In a serial run, the next scenario would have noticed what a cluster's last one has left broken.
-            if lane is not self._turns.lanes[0]:
+            if lane not in self._turns.lanes[:1]:
                 await lane.attempts.verify_last_pass()
             learnt, accepts = self._orders.learnt, self._orders.policy.accepts_finding
             decision, runs = await lane.attempts.decide(WITHOUT_FAULTS, learnt, accepts)
@@ -114,7 +145,7 @@ class Runner:
         # Scenarios of one category often need the same fix, so they begin first, and their trials can then join.
         # A single cluster gains nothing from an early trial, and might have to apply its patch twice.
         last_alike = max(self._plan.index(each) for each in self._main if each.category is planned.category)
-        await self._fixes.try_all(trials, Turn(last_alike if self._has_copies else len(self._plan)))
+        await self._fixes.try_all(trials, Turn(last_alike if self._turns.is_shared else len(self._plan)))
 
     async def _run_lasting(self) -> None:
         def is_ready() -> bool:
@@ -140,7 +171,7 @@ class Runner:
             trials = await use_lane(self._turns, final, functools.partial(self._list_trials, records=records))
             own = [each for each in trials if not self._fixes.share(each)]
             # What was tried on other manifests says nothing about these.
-            await Fixes(self._turns, has_copies=self._has_copies).try_all(own, final)
+            await Fixes(self._turns).try_all(own, final)
 
     async def _list_trials(self, lane: Lane, records: Sequence[Record]) -> list[Trial]:
         return await list_trials(lane.attempts, records, self._orders.policy, is_wanted=self._orders.tries_fixes)
@@ -163,14 +194,14 @@ class Runner:
                 turn = replace(turn, is_ready=lambda: not self._turns.running)
             again = functools.partial(decide, first=record)
             lane, record = await use_lane(self._turns, replace(turn, is_alone=True), again)
-        self._add(record, f"{record.title}: " if self._has_copies else "")
+        self._add(record, f"{record.title}: " if self._turns.is_shared else "")
         return lane, record
 
     def _must_run_alone(self, record: Record) -> bool:
         """Return whether load could explain an outcome, and no decided scenario has failed for the same causes."""
         attempt = record.attempt
         proven = {key for each in self._records for key in each.attempt.keys}
-        if not (self._has_copies and attempt.may_be_load) or (attempt.is_explained and attempt.keys <= proven):
+        if not (self._turns.is_shared and attempt.may_be_load) or (attempt.is_explained and attempt.keys <= proven):
             return False
         if record.planned in self._main:
             return True
@@ -184,7 +215,7 @@ class Runner:
         is_step = scenario.subject is Subject.STEP
         subject = bench.changes.steps.steps[int(planned.subject) - 1].text if is_step else planned.subject
         title = f"{planned.name} {subject}".rstrip()
-        if self._has_copies and not scenario.is_passive:
+        if self._turns.is_shared and not scenario.is_passive:
             lane.progress.title = title
         if planned not in self._begun:
             self._begun.append(planned)

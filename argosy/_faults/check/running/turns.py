@@ -29,6 +29,8 @@ class Turns[Lane]:
     """The clusters of one check, and the work that waits for them."""
 
     lanes: list[Lane]
+    is_shared: bool = False
+    """Whether a further cluster has been started, whose load may explain an outcome."""
     _busy: dict[Lane, Turn] = field(default_factory=dict)
     _waiting: list[Turn] = field(default_factory=list)
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
@@ -48,7 +50,18 @@ class Turns[Lane]:
 
     def retire(self, lane: Lane) -> None:
         """Give no more work to a cluster. If it was the first, the next one takes its place."""
-        self.lanes.remove(lane)
+        if lane in self.lanes:
+            self.lanes.remove(lane)
+
+    def find_spare(self) -> Lane | None:
+        """Return a cluster without which all work can still be done, if there is one."""
+        fit = self._list_fit(Turn(0))
+        return fit[-1] if len(fit) > 1 else None
+
+    async def await_idle(self, lane: Lane) -> None:
+        """Wait until a cluster has no work."""
+        while lane in self._busy:
+            await self._changed.wait()
 
     async def run_all(self, works: Iterable[Awaitable[None]]) -> None:
         """Await work that takes turns. After an error, none begins, and the first error is raised at the end.

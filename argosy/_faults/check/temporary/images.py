@@ -107,7 +107,7 @@ class GivenImages:
         """Write what makes kubelets prefer the images, also `later` ones, and return the cluster's mounts."""
         if not (names := list(dict.fromkeys([*self.names, *(later.names if later else ())]))):
             return []
-        (drop_ins := self._directory / "kubelet").mkdir(mode=0o700)
+        (drop_ins := self._directory / "kubelet").mkdir(mode=0o700, exist_ok=True)
         text = f"[Service]\nEnvironment=KUBELET_EXTRA_ARGS=--given-images={','.join(names)}\n"
         atomic_file.write_unsynced(drop_ins / "given-images.conf", text.encode())
         return [{"from": str(drop_ins), "to": drop_in_dir("kubelet"), "readOnly": True}]

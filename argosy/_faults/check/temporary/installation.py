@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import itertools
+import json
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -14,7 +15,16 @@ from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.refusals import blame_refusals
 from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.options import Installation
-from argosy._faults.check.temporary import diagnosis, images, providing, setup, upgrading
+from argosy._faults.check.temporary import (
+    clearing,
+    diagnosis,
+    fingerprints,
+    images,
+    kept,
+    providing,
+    setup,
+    upgrading,
+)
 from argosy._faults.check.temporary.cluster import ARGOSY, Shape, TemporaryCluster
 from argosy._faults.check.temporary.inputs import InputCopies
 from argosy._faults.check.temporary.installer import Installer, WrongShape
@@ -26,9 +36,11 @@ from argosy._faults.check.temporary.vetting import Vetting
 from argosy._faults.engine import machine
 from argosy._faults.engine.interrupt import Interrupt
 from argosy._faults.report.progress import Progress
+from argosy._kube import versions
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
+from argosy._kube.versions.releases import RELEASE
 from argosy._sdk.client import Client
 from argosy.deploy.faults.fault import FaultError
 from argosy.deploy.faults.fault_objects import FaultObjects
@@ -51,6 +63,8 @@ class Order:
     policy: Policy = field(default_factory=Policy)
     successor: Installation | None = None
     """The version to which the installed one is to be upgraded."""
+    origin: str = ""
+    """What a later check finds the cluster by, if it is kept."""
 
 
 @dataclass(frozen=True)
@@ -64,7 +78,11 @@ class _Successor:
 class Installed:
     """An application on a temporary cluster, from before its installation. Its methods raise Interrupted."""
 
-    def __init__(self, cluster: TemporaryCluster, order: Order, logbook: Logbook) -> None:
+    def __init__(
+        self, cluster: TemporaryCluster, order: Order, logbook: Logbook, old: kept.Kept | None = None
+    ) -> None:
+        """`old` is the record of the cluster, if an earlier check has kept it."""
+        self._kept = old
         self._installation = order.installation
         self._cluster, self._order, self._logbook = cluster, order, logbook
         self.cluster = cluster.name
@@ -102,9 +120,13 @@ class Installed:
         sources = await asyncio.to_thread(Sources, copied, self.namespace, cluster.directory)
         known_secrets.learn_objects(sources.objects)
         self._reject_early(sources)
+        if share := self._logbook.share:
+            share.inputs |= await asyncio.to_thread(fingerprints.digest_sources, sources, copied)
         vetting = Vetting(sources, installation, self._order.policy, self._logbook)
         await asyncio.to_thread(vetting.vet, sources.parts)
         given = await asyncio.to_thread(images.GivenImages, copied.images, mounted)
+        if share:
+            share.inputs |= await asyncio.to_thread(fingerprints.digest_images, map(given.find_id, given.names))
         if sources.is_complete:
             for text in given.check_uses(sources.image_users, has_steps=self._order.has_steps):
                 cluster.progress.say(text)
@@ -116,11 +138,11 @@ class Installed:
             *given.prepare_mounts(successor.images if successor else None),
             *([access.prepare_mount(mounted)] if access else []),
         ]
+        names = sorted({*given.names, *(successor.images.names if successor else ())})
         for number in itertools.count(1):
-            await cluster.start(
-                shape := Shape.choose(Inventory([*sources.objects, *later], sources.namespace)), installation, mounts
-            )
-            installer = await self._connect(sources, vetting, access, given)
+            shape = Shape.choose(Inventory([*sources.objects, *later], sources.namespace))
+            is_reused = await self._start(shape, mounts, names)
+            installer = await self._connect(sources, vetting, access, given, is_reused=is_reused)
             cluster.progress.say(f"Installing {', '.join(installation.locations)}")
             try:
                 await installer.install(shape, may_restart=number < MAX_STARTS and not successor)
@@ -128,8 +150,10 @@ class Installed:
             except WrongShape:
                 cluster.progress.say("With a cluster to look into, the chart asks for other nodes or add-ons")
                 await self._running.aclose()
-                await cluster.remove()
+                await self._remove()
             finally:
+                if self._kept and clearing.writes_to_nodes([*sources.image_users, *later]):
+                    self._kept = replace(self._kept, has_used_nodes=True)
                 self._logbook.stand_ins = [*shape.nodes.describe(), *map(str, installer.provider.provided)]
         await asyncio.to_thread(known_secrets.load_names, cluster.name)
         self._take_stock(sources, installer)
@@ -139,6 +163,38 @@ class Installed:
         await self._set_up(installer, vetting)
         if successor:
             await self._prepare_upgrade(upgrading.Side(sources, given, installer), successor)
+
+    async def _start(self, shape: Shape, mounts: Sequence[JsonObject], image_names: Sequence[str]) -> bool:
+        """Give the installation an empty cluster, and return whether that is the kept one."""
+        cluster, installation = self._cluster, self._installation
+        fixed = {
+            "another release of Argosy": f"{RELEASE} for {versions.current().version}",
+            "other nodes": json.dumps([shape.build_file(()), dict(shape.nodes.granted)], sort_keys=True),
+            "other add-ons": " ".join(shape.addon_flags),
+            "other outbound access": json.dumps([installation.has_uplink, sorted(installation.allowed_hosts)]),
+            "other names of --image": " ".join(image_names),
+        }
+        if self._kept:
+            try:
+                await kept.renew(cluster, self._kept, fixed)
+            except clearing.Unfit as reason:
+                cluster.progress.say(f"Starting afresh instead of reusing {cluster.name}, because {reason}")
+                self._logbook.notes.append(f"the kept cluster was replaced, because {reason}")
+                await self._remove()
+            else:
+                self._logbook.notes.append(f"the kept cluster {cluster.name} was emptied and reused")
+                return True
+        await cluster.start(shape, installation, mounts)
+        if installation.is_kept:
+            self._kept = await kept.record(cluster.name, self._order.origin, fixed)
+        return False
+
+    async def _remove(self) -> None:
+        """Remove the cluster for a new one of the same name. Raises FaultError."""
+        self._kept = None
+        await self._cluster.remove()
+        if self._cluster.exists:  # `argosy up` would start it again, with all that it has.
+            raise FaultError(f"the cluster {self.cluster} could not be removed")
 
     def _read_successor(self, old: Sources, old_images: images.GivenImages) -> _Successor | None:
         """Read the next version, with the patches that steer its upgrade. Raises UserError or NoPods."""
@@ -202,9 +258,15 @@ class Installed:
         return f"{self._installation.locations[0]} has no Deployment, StatefulSet or DaemonSet; name the target too"
 
     async def _connect(
-        self, sources: Sources, vetting: Vetting, access: OutboundAccess | None, given: images.GivenImages
+        self,
+        sources: Sources,
+        vetting: Vetting,
+        access: OutboundAccess | None,
+        given: images.GivenImages,
+        *,
+        is_reused: bool,
     ) -> Installer:
-        """Prepare a cluster that has just started, and return what installs on it."""
+        """Prepare a cluster that is empty, and return what installs on it."""
         cluster, stack = self._cluster, self._running
         self._client = client = await stack.enter_async_context(FaultObjects.of_cluster(cluster.name).connect())
         stack.callback(self.stop_recording)
@@ -212,12 +274,14 @@ class Installed:
         if access:
             await stack.enter_async_context(access.restrict(cluster.name, self._logbook, cluster.progress))
         local = await given.find_local_images(sources.objects)
-        if given.archives or local:
-            cluster.progress.say(f"Loading {', '.join([*self._installation.images, *local])}")
+        is_loaded = is_reused and await kept.drop_images(cluster, given, local)
+        if archives := [*(() if is_loaded else given.archives), *local]:
+            cluster.progress.say(f"Loading {', '.join([*(() if is_loaded else self._installation.images), *local])}")
             try:
-                await cluster.run("load the images", *ARGOSY, "image", "load", *given.archives, *local)
+                await cluster.run("load the images", *ARGOSY, "image", "load", *archives)
             except FaultError as error:  # A busy machine's containerd may not respond in time.
                 raise machine.blame_machine(str(error)) if machine.is_overloaded() else error from None
+        if given.archives or local:
             await stack.enter_async_context(given.watch(client))
         self._installer = Installer(cluster, client, sources, vetting, self._shared, self._order.recovery_timeout_s)
         return self._installer
@@ -274,8 +338,9 @@ class Installed:
                 await asyncio.to_thread(known_secrets.synchronize, cluster.name)  # Its removal deletes its Secrets.
             await self._running.aclose()
         finally:
-            if self._installation.is_kept and self._installer and cluster.exists:
+            if self._kept and cluster.exists:
                 self._logbook.kept = cluster.name
+                replace(self._kept, origin=self._order.origin).save()
             else:
                 await cluster.remove()
 
@@ -286,6 +351,7 @@ def describe_kept(cluster: str) -> list[str]:
     return [
         f"The cluster {cluster} is still running. It can no longer pull images or look up outside names.",
         f"To use it: argosy export kubeconfig{cluster_name_flag(cluster)} > {file}; export KUBECONFIG={file}",
+        "To check an edit on it: run the check again with --reuse",
         f"To remove it: argosy down{cluster_name_flag(cluster)}",
     ]
 
@@ -299,8 +365,14 @@ async def install_on_temporary_cluster(
     By then, `logbook.refused` has the connections to the outside that were refused, and `logbook.doubts` the given
     images that did not run.
     """
-    with leftovers.reserve_cluster("check") as (name, directory), known_secrets.follow(name):
-        installed = Installed(TemporaryCluster(name, directory, stop, progress), order, logbook)
+    installation, old = order.installation, None
+    if installation.is_kept and installation.is_reused:
+        old = kept.claim(order.origin, installation.reused_name)
+        if old is None:
+            progress.say("Starting afresh, because no check here has kept a cluster that is free")
+    reserving = leftovers.reserve_cluster("check", old.name if old else "")
+    with reserving as (name, directory), known_secrets.follow(name):
+        installed = Installed(TemporaryCluster(name, directory, stop, progress), order, logbook, old)
         try:
             try:
                 await installed.install()

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 
@@ -30,7 +31,11 @@ class OutboundAccess:
 
     def prepare_mount(self, directory: Path) -> JsonObject:
         """Write below `directory` what a node needs to pull images, and return the mount for the cluster's file."""
-        (drop_ins := directory / "containerd").mkdir(mode=0o700)
+        (drop_ins := directory / "containerd").mkdir(mode=0o700, exist_ok=True)
+        if (file := directory / "pull-proxy.key").exists():  # The nodes of a kept cluster go on sending that one.
+            self._key = file.read_text(encoding="ascii")
+        else:
+            atomic_file.write(os.fspath(file), self._key.encode(), 0o600)
         atomic_file.write_unsynced(drop_ins / "pull-proxy.conf", render_drop_in(self._key).encode())
         return {"from": str(drop_ins), "to": drop_in_dir("containerd"), "readOnly": True}
 

@@ -50,6 +50,7 @@ _EXAMPLES: Final[dict[str, Any]] = {
     "allowHosts": ["db.staging.example.com:5432"],
     "steps": ["helm upgrade RELEASE ./chart"],
     "only": ["rollout"],
+    "skip": [{"scenario": "scale-down", "reason": "WHY"}],
     "accepted": [{"finding": "risk no-pdb deployment/NAME", "reason": "WHY", "expires": "2030-12-31"}],
 }
 _FIRST_KEYS: Final = (

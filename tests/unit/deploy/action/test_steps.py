@@ -22,7 +22,7 @@ if sys.argv[1] == "kind-shim" and not os.path.lexists(sys.argv[2] + "/kind"):
     os.symlink(sys.argv[0], sys.argv[2] + "/kind")
 if sys.argv[1] == "clusters":
     print("theirs")
-if sys.argv[1] == "check":
+if sys.argv[1] in ("check", "judge"):
     with open(sys.argv[-1].partition("=")[2], "w") as file:
         print("## waited", os.environ.get("ARGOSY_WAIT"), file=file)
     sys.exit(int(os.environ["CHECK_CODE"]))
@@ -86,6 +86,8 @@ def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
         ({"cluster_name": "theirs"}, 1, "::error::cluster 'theirs' already exists"),
         ({"install_only": "true"}, 0, ""),
         ({"check": "true", "config": "kind.yaml"}, 1, "::error::config cannot be used with check"),
+        ({"shard": "1/3"}, 1, "::error::shard needs the input check"),
+        ({"check": "true", "judge": "shards"}, 1, "::error::judge cannot be used with check"),
     ],
 )
 def test_post_step_removes_nothing_if_no_cluster_was_started(
@@ -108,6 +110,17 @@ def test_a_check_publishes_its_summary_whatever_its_verdict(tmp_path: Path, code
     files = [f"--{name}={outputs[name]}" for name in ("report", "junit", "summary")]
     assert recorded_calls(tmp_path) == [["check", "--config=ci/a b.yaml", *files]]
     assert job.lines("GITHUB_STEP_SUMMARY") == ["## waited 9m"]
+
+
+def test_a_shard_is_passed_on_and_a_later_job_judges_all(tmp_path: Path) -> None:
+    shard, judge = build_job(tmp_path / "a", check="true", shard="2/3"), build_job(tmp_path / "b", judge="shards")
+    shard.variables["CHECK_CODE"], judge.variables["CHECK_CODE"] = "0", "3"
+    assert (shard.action("main").returncode, judge.action("main").returncode) == (0, 1)
+    assert [each[:3] for each in recorded_calls(tmp_path / "a")] == [
+        ["check", "--config=argosy-check.yaml", "--shard=2/3"]
+    ]
+    assert [each[:2] for each in recorded_calls(tmp_path / "b")] == [["judge", f"{judge.workspace}/shards"]]
+    assert "verdict=inconclusive" in judge.lines("GITHUB_OUTPUT")
 
 
 def test_a_steps_variables_pass_sudo_outside_its_arguments(tmp_path: Path) -> None:

@@ -40,6 +40,8 @@ HARMLESS = {
     "--max-downtime": ["30s", "1m0.5s"],
     "--provided": ["secret/db", "PVC/a, sa/b"],
     "--only": ["rollout", "dependency-hangs:db,drain"],
+    "--skip": ["scale-down", "Rollout:admin, rollback"],
+    "--skip-reason": ["It's $(slow)."],
     "--learnt": ["a=unused"],
     "--outage": ["1m30s", "10us"],
     "--recovery-timeout": ["2h"],
@@ -109,13 +111,17 @@ def draw_flags(rng: random.Random) -> list[str]:
         is_for_sources = option.heading in ("Temporary cluster", "Chart", "Released version")
         is_needed = flag == ("--filename" if has_sources else "targets")
         is_contradiction = flag == "--allow-host" and "--no-uplink" in words
+        is_contradiction = is_contradiction or (flag == "--name" and has_sources)
         is_alone = flag == "--eventually" and not (words and "{key}" in words[-1])
-        is_alone = is_alone or (flag == "--max-downtime" and "--singleton" not in words)
+        is_alone = is_alone or (flag == "--max-downtime" and "--singleton" not in words) or option.is_required
         if not option.is_replayed or (is_for_sources and not has_sources) or is_contradiction or is_alone:
             continue
         for _ in range(rng.randint(is_needed, 2 if option.is_list else 1)):
             words += [flag] if flag != "targets" else []
             words += [] if option.opposite else [rng.choice(HARMLESS[flag])]
+            words += [
+                word for each in option.followers if each.is_required for word in (each.flag, *HARMLESS[each.flag])
+            ]
     return words
 
 

@@ -1,6 +1,7 @@
 """Test how the runner shares its clusters, with made-up scenarios, which it knows by their properties."""
 
 import asyncio
+import contextlib
 import functools
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -14,12 +15,13 @@ from argosy._faults.check.judging.acceptance import Policy
 from argosy._faults.check.judging.conclusion import conclude
 from argosy._faults.check.logbook import Logbook
 from argosy._faults.check.result import CheckResult
-from argosy._faults.check.running import attempts, stages, trials
+from argosy._faults.check.running import attempts, capacity, copies, stages, trials
 from argosy._faults.check.running.attempts import Attempts, Shared
+from argosy._faults.engine.application.observer import CpuTimes
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.disturbance import Disturbance, Phase, Scenario, Subject
 from argosy._faults.engine.evidence import Category, Cause, Edit, Evidence, Failure, Fix, Symptom
-from argosy._faults.engine.interrupt import Interrupted
+from argosy._faults.engine.interrupt import Interrupt, Interrupted
 from argosy._faults.engine.judges.judgement import Judgement
 from argosy._faults.engine.learnt import Learnt
 from argosy._faults.errors import MachineTrouble
@@ -73,6 +75,10 @@ class Machine:
     judge: Callable[[Run], Judgement | None] = lambda _run: None
     is_overloaded: bool = False
     dies_in: Callable[[Run], bool] = lambda _run: False
+    cpu_use: Callable[[float], float] | None = None
+    """By the seconds since the start. With this, the check chooses its clusters."""
+    removed: list[tuple[int, int]] = field(default_factory=list)
+    """Each further cluster that was removed, with the number of runs until then."""
     runs: list[Run] = field(default_factory=list)
     patched: list[int] = field(default_factory=list)
     """The lanes to which the fix was applied, in order."""
@@ -127,11 +133,41 @@ class Machine:
             runner = stages.Runner(first, orders, planning.plan_stages(TOPOLOGY, 0), has_copies=lanes > 1)
             for lane in range(1, lanes):
                 runner.add_lane(self._open(lane, shared))
-            await asyncio.wait_for(runner.run_all(), 1000)
+            async with self._serve_copies(patch, first, runner) if self.cpu_use else contextlib.nullcontext():
+                await asyncio.wait_for(runner.run_all(), 1000)
             return conclude(shared.logbook, Policy()).result
+
+    def _serve_copies(self, patch: pytest.MonkeyPatch, first: Attempts, runner: stages.Runner):
+        now, numbers, times = asyncio.get_running_loop().time, iter(range(1, 100)), [CpuTimes(0, 0)]
+        begun_s = now()
+
+        def read_cpu_times() -> CpuTimes:
+            idle = round(100 * (1 - self.cpu_use(now() - begun_s)))
+            times.append(CpuTimes(times[-1].idle + idle, times[-1].total + 100))
+            return times[-1]
+
+        async def install(stack: contextlib.AsyncExitStack, *_: object) -> AsyncMock:
+            await asyncio.sleep(20)
+            lane = next(numbers)
+            stack.callback(lambda: self.removed.append((lane, len(self.runs))))
+            return AsyncMock(return_value=self._open(lane, first.shared))
+
+        patch.setattr(capacity, "read_cpu_times", read_cpu_times)
+        patch.setattr(capacity, "read_free_bytes", lambda: 1 << 40)
+        return copies.Copies(first, runner, install).serve(0, Interrupt(), 1 << 30)
 
     def list_trials(self) -> list[Run]:
         return [each for each in self.runs if each.has_fix]
+
+
+@scene(virtual_time)
+async def test_clusters_come_after_a_busy_start_and_go_when_the_load_returns() -> None:
+    machine = Machine(cpu_use=lambda at_s: 0.3 if 40 < at_s < 110 else 1.0)
+    result = await machine.check(1, *(define(f"work-{at}", 30) for at in range(30)))
+    assert [each.outcome for each in result.scenarios] == ["passed"] * 30 and len(machine.runs) == 30
+    assert {each.lane for each in machine.runs} == {0, 1, 2} and [lane for lane, _ in machine.removed] == [2, 1]
+    for lane, count in machine.removed:
+        assert count < 25 and lane not in {each.lane for each in machine.runs[count:]}
 
 
 @scene(virtual_time)

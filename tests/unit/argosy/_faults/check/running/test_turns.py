@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from argosy._faults.check.running.capacity import choose_jobs, count_clusters
+from argosy._faults.check.running.capacity import Move, choose_jobs, choose_move, count_clusters
 from argosy._faults.check.running.turns import Turn, Turns
 
 GIB = 1 << 30
@@ -88,6 +88,36 @@ def test_after_an_error_running_work_ends_and_no_other_begins() -> None:
 def test_the_default_follows_the_machine(changes: dict, jobs: int) -> None:
     given = {"scenarios": 20, "cpu_use": 0.1, "used_bytes": GIB, "free_bytes": 16 * GIB} | changes
     assert choose_jobs(**given) == jobs
+
+
+@pytest.mark.parametrize(
+    ("uses", "clusters", "free_gib", "move"),
+    [
+        ([1.0, 0.2, 0.2, 0.2], 1, 16, Move.ADD),
+        ([0.2, 0.2], 1, 16, None),
+        ([0.5] * 3, 1, 16, None),
+        ([0.5] * 3, 3, 16, Move.ADD),
+        ([0.1] * 3, 6, 16, None),
+        ([0.1] * 3, 1, 1, None),
+        ([1.0] * 5, 3, 16, None),
+        ([1.0] * 6, 3, 16, Move.RETIRE),
+        ([1.0] * 6, 1, 16, None),
+        ([0.1], 2, 0, Move.RETIRE),
+    ],
+)
+def test_the_number_follows_the_room(uses: list[float], clusters: int, free_gib: int, move: Move | None) -> None:
+    assert choose_move(uses, clusters, GIB, free_gib * GIB) == move
+
+
+def test_the_last_cluster_that_is_fit_for_all_work_cannot_be_spared() -> None:
+    async def spend() -> None:
+        async with turns.take(Turn(0, is_final=True)):
+            pass
+
+    turns = Turns(["a", "b"])
+    assert turns.find_spare() == "b"
+    asyncio.run(spend())
+    assert turns.find_spare() is None
 
 
 @pytest.mark.parametrize(("wanted", "is_repeatable", "jobs"), [(0, False, 1), (3, False, 3), (9, True, 4)])
