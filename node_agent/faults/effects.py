@@ -19,6 +19,7 @@ class EffectKind(NamedTuple):
 
 EFFECTS: Final = {
     "pause": EffectKind("argosy.node_agent.faults.pause:Pauses", ("pause",)),
+    "cpu-limit": EffectKind("argosy.node_agent.faults.cpu_limit:CpuLimits", ("cpuLimit",)),
     "network": EffectKind("argosy.node_agent.faults.network.effect:NetworkEffect", (*pod_faults.NETWORK, "dnsError")),
     "http": EffectKind("argosy.node_agent.faults.http.effect:HttpFaults", pod_faults.HTTP),
     "stress": EffectKind("argosy.node_agent.faults.stress:Stress", pod_faults.STRESS),

@@ -55,6 +55,11 @@ CASES = {
         "test $(cat /sys/fs/cgroup/pids.current /sys/fs/cgroup/pids/pids.current) -le 5",
         needs_process=True,
     ),
+    "cpu-limit": Case(
+        {"cpuLimit": {"cpu": "900m"}},
+        "! cat /sys/fs/cgroup/cpu.max /sys/fs/cgroup/cpu/cpu.cfs_quota_us | grep ^90000",
+        needs_process=True,
+    ),
     "memory": Case(
         {"memoryStress": {"size": "32Mi"}},
         "test $(cat /sys/fs/cgroup/memory.current /sys/fs/cgroup/memory/memory.usage_in_bytes) -lt 30000000",

@@ -42,6 +42,9 @@ DUPLICATE_MARK: Final = 0x0A000000
 LOSS_RESOLUTION: Final = 1_000_000
 MAX_FRESH: Final = 1 << 20
 """How many directions of new connections a partition with `openOnly` can spare."""
+_RESET: Final = 0x14
+_WITH_DATA: Final = (0x18, 0x19)
+"""TCP's flags RST and ACK, and then PSH and ACK without and with FIN."""
 _CLASS: Final = "a4a4"
 _HAS_CLASS: Final = f"meta priority & ffff:0 == {_CLASS}:0"
 _BRIDGED: Final = f"{_CLASS}:0"
@@ -272,6 +275,16 @@ def _actions(injection: Injection, priority: str, bit: int) -> list[str]:
         steps = round(shapes.shape_of(injection).loss.percent * LOSS_RESOLUTION / 100)
         seen = "".join(f'counter name "{each}" ' for each in list_counters(injection)[1:])
         chance = "" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} "
+        if shapes.resets_replies(injection):
+            # The reply itself becomes the reset, because it has the sequence number that the client expects. `reject`
+            # would reset only the server, which instead learns of it from the client when it retransmits.
+            # `tcp flags set` also writes the header's length, which Linux 7.3 forbids. A raw write leaves the
+            # checksum alone, so the unused urgent pointer makes up for the difference.
+            return [
+                f"ct direction reply tcp flags == {flags:#x} {seen}{chance}{count}"
+                f"@th,104,8 set {_RESET:#x} @th,144,16 set {flags - _RESET}"
+                for flags in _WITH_DATA
+            ]
         return [f"{seen}{chance}{count}drop"]
     mark = CONTENT_MARK if shapes.needs_content(injection) else HEADERS_MARK
     to_relay = f"meta mark set meta mark | {mark | bit:#x}"

@@ -61,6 +61,11 @@ def refuses(injection: Injection) -> bool:
     return bool(injection.effects.get("partition", {}).get("refuse"))
 
 
+def resets_replies(injection: Injection) -> bool:
+    """Return whether an injection is a loss that turns the replies of TCP servers into resets."""
+    return bool(injection.effects.get("loss", {}).get("resetReplies"))
+
+
 def spares_new_connections(injection: Injection) -> bool:
     """Return whether an injection is a partition that only the TCP connections from before it suffer."""
     return bool(injection.effects.get("partition", {}).get("openOnly"))

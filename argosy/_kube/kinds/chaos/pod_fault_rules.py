@@ -63,6 +63,10 @@ def validate(obj: JsonObject) -> list[FieldError]:
         errors.append(forbidden_field("spec.network", f"applies only to {', '.join(pod_faults.NETWORK)}"))
     if "reorder" in effects and "delay" not in effects:
         errors.append(required("spec.effect.delay", "reorder needs a delay for packets to skip"))
+    is_shaped = len(effects) > 1 or (spec.get("network") or {}).get("exclusive")
+    if (loss := effects.get("loss", {})).get("resetReplies") and (is_shaped or loss.get("correlation")):
+        detail = "cannot be combined with correlation, exclusive or another effect"
+        errors.append(forbidden_field("spec.effect.loss.resetReplies", detail))
     for effect, options in effects.items():
         errors += _validate_options(effect, options)
     return errors + _validate_network(spec.get("network") or {})
@@ -165,6 +169,7 @@ _AMOUNTS: Final[dict[str, tuple[str, Callable[[str], bool], str]]] = {
     "delay": ("latency", _is_delay, "must be a duration of at most 1m, such as 100ms"),
     "clockSkew": ("offset", _is_offset, "must be a duration such as 10m or -90s"),
     "memoryStress": ("size", _is_size, "must be a quantity such as 256Mi or a percentage such as 50%"),
+    "cpuLimit": ("cpu", lambda text: quantity.parse_milli(text) >= 10, "must be a quantity of at least 10m"),
     "bandwidth": (
         "rate",
         lambda text: pod_faults.bits_per_s(text) >= MIN_BITS_PER_S,

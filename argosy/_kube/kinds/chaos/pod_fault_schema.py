@@ -40,13 +40,14 @@ _EFFECT: Final = struct(
         "pause": reference("PodFaultNoOptions", "Freeze the containers' processes. Their connections stay open."),
         "partition": reference("PodFaultPartition", "Drop all packets."),
         "delay": reference("PodFaultDelay", "Delay packets."),
-        "loss": reference("PodFaultChance", "Drop random packets."),
+        "loss": reference("PodFaultLoss", "Drop random packets."),
         "duplicate": reference("PodFaultChance", "Deliver random packets twice."),
         "corrupt": reference("PodFaultChance", "Flip one bit in random packets."),
         "reorder": reference("PodFaultReorder", "Let random packets skip the delay, so that they overtake others."),
         "bandwidth": reference("PodFaultBandwidth", "Limit the bandwidth of each pod, in each direction."),
         "dnsError": reference("PodFaultDnsError", "Replace the DNS responses that the pods receive over UDP."),
         "endpointDelay": reference("PodFaultEndpointDelay", "Publish the pods' changes late in their endpoints."),
+        "cpuLimit": reference("PodFaultCpuLimit", "Lower the CPU limit of each container."),
         "cpuStress": reference("PodFaultCpuStress", "Use CPU time in the containers' cgroups."),
         "memoryStress": reference("PodFaultMemoryStress", "Use memory in the containers' cgroups."),
         "clockSkew": reference("PodFaultClockSkew", "Shift the clocks that the containers' processes read."),
@@ -85,6 +86,21 @@ _OPTIONS: Final = {
         ["latency"],
     ),
     "PodFaultChance": struct("PodFaultChance chooses packets at random.", _CHANCE, ["percent"]),
+    "PodFaultLoss": struct(
+        "PodFaultLoss chooses the packets that are lost.",
+        {
+            **_CHANCE,
+            "resetReplies": boolean(
+                "Lose only the data that a TCP server sends, and reset the client's connection in its place."
+            ),
+        },
+        ["percent"],
+    ),
+    "PodFaultCpuLimit": struct(
+        "PodFaultCpuLimit is a CPU limit. A container whose own limit is lower keeps that.",
+        {"cpu": string("A quantity of at least 10m.")},
+        ["cpu"],
+    ),
     "PodFaultReorder": struct(
         "PodFaultReorder chooses the packets that are not delayed.",
         {**_CHANCE, "gap": integer("At most one in this many consecutive packets is chosen. The default is 1.")},
@@ -157,8 +173,8 @@ _SPEC: Final = {
         {
             **_SELECTOR,
             "containers": strings(
-                "The containers to kill, fail, pause or stress, or whose volume or clock is affected. The default is "
-                "the first container for stress, and otherwise all."
+                "The containers to kill, fail, pause, limit or stress, or whose volume or clock is affected. The "
+                "default is the first container for stress, and otherwise all."
             ),
             "containerIDs": strings(
                 "Limit stress, volume and clock effects to containers with these IDs, so that a restart ends them."

@@ -28,7 +28,7 @@ STRESS: Final = ("cpuStress", "memoryStress")
 ON_VOLUMES: Final = ("ioDelay", "ioError", "diskFull", "ioMistake", "ioAttributes")
 TRACED: Final = (*ON_VOLUMES, "clockSkew")
 """The effects that a tracer of the pod's processes applies."""
-ON_CONTAINERS: Final = ("containerKill", "failure", "pause", *STRESS, *TRACED)
+ON_CONTAINERS: Final = ("containerKill", "failure", "pause", "cpuLimit", *STRESS, *TRACED)
 HTTP: Final = ("httpAbort", "httpDelay", "httpReplace", "httpPatch")
 """The effects on HTTP traffic, in the order in which they act. One fault can combine them."""
 ENDPOINT_DELAY: Final = "endpointDelay"
@@ -177,6 +177,10 @@ def _amount(name: str, options: JsonObject) -> str:
         return _join(options.get("offset"), tuple(clocks) != WALL_CLOCKS and f"of {list_briefly(clocks)}")
     if name == "partition":
         return "(refusing)" if options.get("refuse") else "(of open connections)" if options.get("openOnly") else ""
+    if name == "cpuLimit":
+        return str(options.get("cpu") or "")
+    if options.get("resetReplies"):
+        return f"{options.get('percent', 0):g}% (of replies, with a reset)"
     if name == "cpuStress":
         return f"{options.get('workers')} x {options.get('load')}%"
     if name == "dnsError":

@@ -118,6 +118,17 @@ def test_a_partition_of_open_connections_spares_new_ones_also_when_the_rules_cha
     assert old_server.recv(16) == b"lost"
 
 
+@pytest.mark.parametrize("path", [("b", ADDRESSES["b"][1]), *SERVICES.items()])
+def test_a_lost_reply_resets_the_client_after_the_server_has_got_the_call(lab: Lab, path: tuple[str, str]) -> None:
+    client, server = lab.connect(*path, kind=socket.SOCK_STREAM)
+    assert lab.apply(on_pod("replies", {"loss": {"percent": 100, "resetReplies": True}}, "Both")) == {}
+    transit_s(client, server)
+    server.send(b"done")
+    assert wait_readable(client, timeout_s=10)
+    with pytest.raises(ConnectionResetError):
+        client.recv(16)
+
+
 def test_nothing_crosses_a_partition_while_its_peers_and_injector_change(lab: Lab) -> None:
     client, server = lab.connect("far")
     lab.apply(on_pod("cut", PARTITION))
