@@ -170,7 +170,7 @@ class GivenValues:
                 return self.hide_body
             case "--json" | "--body" | "--post-data" | "--body-data":
                 return self.hide_body
-            case "--contains":
+            case "--contains" | "--once":
                 return lambda text: self._hide("", text)
             case "-p" | "--patch" if is_known:
                 return self.hide_body

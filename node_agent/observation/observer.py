@@ -14,7 +14,7 @@ from typing import Final
 
 import msgspec
 
-from argosy._base import logs
+from argosy._base import logs, packet_socket
 from argosy._base.errors import describe_error
 from argosy._base.files import atomic_file
 from argosy._base.host import Clock
@@ -200,7 +200,7 @@ class PodNetworkObserver(NetworkObserver):
                 while count < MAX_BATCH:
                     watched.tracker.add_packet(watched.capture.recv(capture.SNAP_BYTES), self._clock.now())
                     count += 1
-            drops = capture.count_drops(watched.capture)
+            drops = packet_socket.count_drops(watched.capture)
         watched.tracker.catch_up(self._clock.now(), has_missed_packets=drops > 0 or count == MAX_BATCH)
         self._has_news |= count > 0
         return count, drops

@@ -5,8 +5,9 @@ import socket
 import struct
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Final
 
+from argosy._base.packet_socket import Packet, parse_packet
 from argosy._diagnosis.pod_facts import ConnectionOutcome, Connections, PodFacts, Protocol
 from argosy.node_agent.observation.history import History, put_bounded
 from argosy.node_agent.observation.lookups import LookupTracker
@@ -16,13 +17,6 @@ MAX_HANDSHAKES: Final = 128
 FIRST_EPHEMERAL_PORT: Final = 32768
 _SYN, _RST, _ACK = 0x02, 0x04, 0x10
 _PORT_UNREACHABLE: Final[dict[int, int]] = {socket.IPPROTO_ICMP: 3, socket.IPPROTO_ICMPV6: 4}
-
-
-class _Packet(NamedTuple):
-    protocol: int
-    source: str
-    destination: str
-    payload: bytes
 
 
 @dataclass
@@ -50,7 +44,7 @@ class TrafficTracker:
     def add_packet(self, data: bytes, now_s: float) -> None:
         """Take in an IP packet, and ignore it if it is malformed."""
         with contextlib.suppress(IndexError, ValueError, struct.error):
-            packet = _parse_packet(data)
+            packet = parse_packet(data)
             if packet.protocol == socket.IPPROTO_TCP:
                 self._add_segment(packet, now_s)
             elif packet.protocol == socket.IPPROTO_UDP:
@@ -82,7 +76,7 @@ class TrafficTracker:
             is_sampled=self._is_sampled,
         )
 
-    def _add_segment(self, packet: _Packet, now_s: float) -> None:
+    def _add_segment(self, packet: Packet, now_s: float) -> None:
         source_port, destination_port, sequence, flags = struct.unpack_from(">HHI5xB", packet.payload)
         if not flags & _ACK:
             known = self._handshakes.get(source_port)
@@ -94,13 +88,13 @@ class TrafficTracker:
         elif self._handshakes.pop(destination_port, None) or flags & _SYN:
             self._record("TCP", packet.source, source_port, "refused" if flags & _RST else "connected", now_s)
 
-    def _add_error(self, packet: _Packet, now_s: float) -> None:
+    def _add_error(self, packet: Packet, now_s: float) -> None:
         """Take in an ICMP Destination Unreachable, which quotes the packet that caused it."""
         is_refusal = packet.payload[1] == _PORT_UNREACHABLE[packet.protocol]
         if packet.protocol == socket.IPPROTO_ICMP and packet.payload[1] == 4:
             return  # Fragmentation Needed only lowers the MTU.
         outcome: ConnectionOutcome = "refused" if is_refusal else "unreachable"
-        sent = _parse_packet(packet.payload[8:])
+        sent = parse_packet(packet.payload[8:])
         source_port, port = struct.unpack_from(">HH", sent.payload)
         if sent.protocol == socket.IPPROTO_TCP:
             # A SYN to a neighbour that does not exist never leaves, so only the quoted flags show what it was.
@@ -111,13 +105,3 @@ class TrafficTracker:
 
     def _record(self, protocol: Protocol, address: str, port: int, outcome: ConnectionOutcome, at_s: float) -> None:
         self._connections.add(Connections(protocol, address, port, outcome, 1, at_s, at_s))
-
-
-def _parse_packet(data: bytes) -> _Packet:
-    if data[0] >> 4 == 6:
-        source, destination = (socket.inet_ntop(socket.AF_INET6, data[start : start + 16]) for start in (8, 24))
-        return _Packet(data[6], source, destination, data[40:])
-    if struct.unpack_from(">H", data, 6)[0] & 0x1FFF:
-        raise ValueError("only the first fragment has the ports")
-    source, destination = (socket.inet_ntop(socket.AF_INET, data[start : start + 4]) for start in (12, 16))
-    return _Packet(data[9], source, destination, data[(data[0] & 15) * 4 :])

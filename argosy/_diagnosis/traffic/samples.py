@@ -29,6 +29,8 @@ class Outcome(StrEnum):
     """A proxy says that it has stopped waiting."""
     UNEXPECTED = "unexpected"
     """The response is no error, but it is unlike the earlier ones, or lacks a required text."""
+    REPEATED = "repeated"
+    """The response is no error, but it has the text of `--once` several times."""
     UNSERVED = "unserved"
     """The response is no error, but a proxy has made it without asking any pod."""
 
@@ -63,8 +65,8 @@ class ProbeSample:
 
     It was sent at the Unix time `sent_s`, and took `latency_s`. `error` is empty if it succeeded, and `status` is 0
     if there was no response. `outcome` is `ok`, `refused`, `broken`, `timed-out`, `client-error`, `server-error`,
-    `bad-gateway`, `gateway-timeout`, `unexpected` (unlike the first response, or without the required text) or
-    `unserved` (made by the ingress itself).
+    `bad-gateway`, `gateway-timeout`, `unexpected` (unlike the first response, or without the required text),
+    `repeated` (with the text of `--once` twice) or `unserved` (made by the ingress itself).
     `pod` is the `namespace/name` of the pod that it went to and `address` is that pod's IP
     address; both are empty if it reached none, or if that could not be observed.
     """
@@ -127,6 +129,8 @@ class Request:
     """The code with which the server closed a WebSocket right after it was opened, or 0."""
     checksum: int = 0
     """The CRC-32 of the response's body, if the request has a key."""
+    key: str = ""
+    """What stood for `{key}` in it."""
 
     @classmethod
     def from_sample(cls, name: str, sample: ProbeSample, via: Via = Via.PROXY) -> Request:

@@ -45,6 +45,7 @@ class Progress:
     content_type: str = ""
     location: str = ""
     lacks_text: bool = False
+    repeats_text: bool = False
     checksum: int = 0
     """The CRC-32 of the response's body, if the request has a key."""
     close_code: int = 0
@@ -157,7 +158,9 @@ class ProbeClient:
             progress.content_type = read_media_type(response.header("content-type"))
             if is_redirect(response.status):
                 progress.location = self._resolve(response.header("location"))[:MAX_KEPT_CHARS]
-            progress.lacks_text = bool(await _search_body(response, request.contains, progress))
+            counts = await _search_body(response, request.contains, progress)
+            progress.lacks_text = not all(counts.values())
+            progress.repeats_text = any(counts[each] > 1 for each in request.once)
 
     def _resolve(self, location: str) -> str:
         """Return the URL that a redirect names, without the parts that may hold credentials, or "" if it has none."""
@@ -220,21 +223,20 @@ def _read_host(url: SplitResult) -> str:
     return url.netloc.rpartition("@")[2]
 
 
-async def _search_body(response: http1.Response, texts: tuple[bytes, ...], progress: Progress) -> list[bytes]:
-    """Read a response's body, and return the texts that it lacks."""
-    missing = list(texts)
-    overlap = max(map(len, texts), default=0)
+async def _search_body(response: http1.Response, texts: tuple[bytes, ...], progress: Progress) -> dict[bytes, int]:
+    """Read a response's body, and count each of some texts in it, at least up to two."""
+    counts, rests = dict.fromkeys(texts, 0), dict.fromkeys(texts, b"")
     size = 0
-    window = b""
     async for chunk in response.body():
         if progress.key:
             progress.checksum = zlib.crc32(chunk, progress.checksum)
-        if missing:
-            window = window[-overlap:] + chunk  # A text may span chunks.
-            missing = [each for each in missing if each not in window]
+        for text in (each for each, count in counts.items() if count < 2):
+            *before, rest = (rests[text] + chunk).split(text, 2)
+            counts[text] += len(before)
+            rests[text] = rest[-len(text) :]  # A text may span chunks.
         if (size := size + len(chunk)) >= MAX_RESPONSE_BYTES:
             break
-    return missing
+    return counts
 
 
 def _is_open(connection: http1.Connection) -> bool:

@@ -11,7 +11,7 @@ from argosy._diagnosis.given_values import GivenValues
 from argosy.deploy.faults.fault import FaultError
 
 MAX_BODY_BYTES: Final = 16 << 20
-FORM: Final = "[METHOD] TARGET [-H 'NAME: VALUE']... [-d BODY] [--contains TEXT]..."
+FORM: Final = "[METHOD] TARGET [-H 'NAME: VALUE']... [-d BODY] [--contains TEXT]... [--once TEXT]"
 GRPC: Final = "GRPC"
 WEBSOCKET: Final = "WS"
 STREAM: Final = "STREAM"
@@ -27,6 +27,7 @@ _OPTIONS: Final = {
     **dict.fromkeys(("-H", "--header"), "header"),
     **dict.fromkeys(("-d", "--data", "--body"), "body"),
     "--contains": "text",
+    "--once": "once",
 }
 _FRAMING_HEADERS: Final = ("content-length", "transfer-encoding", "upgrade")
 
@@ -41,6 +42,8 @@ class ProbeRequest:
     body: bytes = field(default=b"", repr=False)
     contains: tuple[bytes, ...] = field(default=(), repr=False)
     """The texts that the body of each response must have."""
+    once: tuple[bytes, ...] = field(default=(), repr=False)
+    """Those of them that it must not have twice."""
     descriptors: tuple[bytes, ...] = field(default=(), repr=False)
     """The encoded FileDescriptorSets in which to look for a gRPC method."""
     pod: str = ""
@@ -62,10 +65,13 @@ class ProbeRequest:
 
     def with_key(self, key: str) -> ProbeRequest:
         """Return it with a key in the place of `KEY`."""
-        body, *contains = (each.replace(KEY.encode(), key.encode()) for each in (self.body, *self.contains))
+        (body,), contains, once = (
+            tuple(each.replace(KEY.encode(), key.encode()) for each in texts)
+            for texts in ((self.body,), self.contains, self.once)
+        )
         headers = tuple((name, value.replace(KEY, key)) for name, value in self.headers)
         return replace(
-            self, target=self.target.replace(KEY, key), headers=headers, body=body, contains=tuple(contains)
+            self, target=self.target.replace(KEY, key), headers=headers, body=body, contains=contains, once=once
         )
 
     def header(self, name: str) -> str:
@@ -108,12 +114,13 @@ def parse_request(
         raise FaultError(f"cannot probe with the method {method!r}; use one such as GET or POST")
     lines = [f"{name}: {value}" for name, value in headers.items()] if isinstance(headers, Mapping) else headers
     lines = [*(value for name, value in options if name == "header"), *([lines] if isinstance(lines, str) else lines)]
-    texts = [value for name, value in options if name == "text"]
+    texts = [value for name, value in options if name in ("text", "once")]
     texts += [contains] if isinstance(contains, str) else contains
     if target.lower().startswith("tcp://") and (lines or bodies or texts or method != "GET"):
         raise FaultError(f"{shown} only opens connections, so it takes no method, headers or body, and no --contains")
     required = tuple(each.encode(errors="surrogateescape") for each in texts)
-    request = ProbeRequest(target, method, tuple(map(_parse_header, lines)), b"".join(bodies), required)
+    once = tuple(value.encode(errors="surrogateescape") for name, value in options if name == "once")
+    request = ProbeRequest(target, method, tuple(map(_parse_header, lines)), b"".join(bodies), required, once)
     _validate_contains(request)
     return request
 
@@ -121,12 +128,15 @@ def parse_request(
 def _validate_contains(request: ProbeRequest) -> None:
     if not request.contains:
         return
+    flag = "--once" if request.once else "--contains"
     if not all(request.contains):
-        raise FaultError(f"{request}: --contains needs a text")
+        raise FaultError(f"{request}: {flag} needs a text")
+    if request.once and request.method in (WEBSOCKET, STREAM):
+        raise FaultError(f"{request}: --once needs a single response; use --contains for a stream")
     if request.method == "HEAD":
-        raise FaultError(f"{request}: --contains needs a response with a body; use GET")
+        raise FaultError(f"{request}: {flag} needs a response with a body; use GET")
     if request.header("accept-encoding").lower() not in ("", "identity"):
-        raise FaultError(f"{request}: --contains cannot search a compressed response; leave out Accept-Encoding")
+        raise FaultError(f"{request}: {flag} cannot search a compressed response; leave out Accept-Encoding")
 
 
 def format_request(text: str, given: GivenValues) -> str:

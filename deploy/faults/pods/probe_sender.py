@@ -273,6 +273,8 @@ class Sender:
         outcome = Outcome.of_status(progress.status)
         if outcome is Outcome.OK and progress.lacks_text:
             return Outcome.UNEXPECTED, f"HTTP {progress.status} without the text of --contains"
+        if outcome is Outcome.OK and progress.repeats_text:
+            return Outcome.REPEATED, "the text of --once more than once"
         return outcome, "" if outcome is Outcome.OK else f"HTTP {progress.status}"
 
 

@@ -161,8 +161,10 @@ class GrpcClient:
         progress.checksum = zlib.crc32(response)
         if self._codec.is_unhealthy(response):
             raise Failed(Outcome.SERVER_ERROR, "gRPC health status other than SERVING")
-        if request.contains and not self._codec.has_texts(response, request.contains):
+        shown = self._codec.to_json(response) if request.contains else b""
+        if not all(each in shown for each in request.contains):
             raise Failed(Outcome.UNEXPECTED, "gRPC response without the text of --contains")
+        progress.repeats_text = any(shown.count(each) > 1 for each in request.once)
 
     def close_idle(self) -> None:
         """Close the channels that no call is using."""

@@ -99,16 +99,16 @@ class Codec:
         except DecodeError:
             return True
 
-    def has_texts(self, response: bytes, texts: Sequence[bytes]) -> bool:
-        """Return whether a response's JSON has all of these texts."""
+    def to_json(self, response: bytes) -> bytes:
+        """Return a response as JSON, or nothing if it cannot be read."""
         try:
             pool = self._method.output_type.file.pool
             shown = json_format.MessageToJson(
                 self._decode(response), indent=None, descriptor_pool=pool, ensure_ascii=False
             )
         except DecodeError, TypeError, json_format.Error:
-            return False
-        return all(each in shown.encode() for each in texts)
+            return b""
+        return shown.encode()
 
     def _decode(self, response: bytes) -> Any:
         return message_factory.GetMessageClass(self._method.output_type).FromString(response)

@@ -42,6 +42,8 @@ def test_body_can_come_from_a_file_and_stays_out_of_the_requests_text(tmp_path: 
         ("POST tcp://db:5432", "only opens connections"),
         ("tcp://db:5432 --contains a", "no --contains"),
         ("pod/a --contains=", "needs a text"),
+        ("pod/a --once=", "--once needs a text"),
+        ("WS pod/a --once a", "single response"),
         ("HEAD pod/a --contains a", "use GET"),
         ("pod/a --contains a -H Accept-Encoding:gzip", "compressed"),
     ],

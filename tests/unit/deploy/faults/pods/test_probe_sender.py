@@ -125,6 +125,12 @@ def test_required_text_may_span_chunks(text: str, error: str) -> None:
     assert probe(f"pod/web --contains tea --contains {text}", lambda _: response, bool)[0].error == error
 
 
+@pytest.mark.parametrize(("text", "outcome"), [("tea", "ok"), ("ee", "repeated"), ("aa", "ok"), ("x", "unexpected")])
+def test_once_counts_a_text_across_chunks_without_overlaps(text: str, outcome: str) -> None:
+    response = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nteaae\r\n5\r\neeeaz\r\n0\r\n\r\n"
+    assert probe(f"pod/web --once {text}", lambda _: response, bool)[0].outcome == outcome
+
+
 def test_sample_has_the_media_type_and_the_redirects_target_without_its_query() -> None:
     response = b"HTTP/1.1 302 Found\r\nContent-Type: Text/HTML; charset=utf-8\r\nLocation: login?token=1\r\n\r\n"
     sample = probe("pod/web", lambda _: response, bool, url="http://me:secret@web/shop/")[0]
