@@ -3,8 +3,10 @@
 import contextlib
 import os
 import re
+import shlex
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -30,7 +32,12 @@ def launch_chromium() -> Iterator[Browser]:
     # The headless shell draws no browser window around a page, which halves the CPU time.
     program = require_program("chromium-headless-shell", "chromium", "chromium-browser")
     expect.set_options(timeout=TIMEOUT_MS)
-    with sync_playwright() as playwright:
+    with sync_playwright() as playwright, tempfile.TemporaryDirectory() as directory:
+        if os.geteuid() == 0:  # Only root's tests change this machine's addresses.
+            words = shlex.join([sys.executable, str(Path(__file__).with_name("without_netlink.py")), str(program)])
+            program = Path(directory, "chromium")
+            program.write_text(f'#!/bin/sh\nexec {words} "$@"\n', encoding="utf-8")
+            program.chmod(0o700)
         # Chromium refuses to start its sandbox as root.
         yield playwright.chromium.launch(executable_path=program, args=FLAGS, chromium_sandbox=os.geteuid() != 0)
 
@@ -61,8 +68,7 @@ def open_page(
             yield page
             assert page.evaluate("document.documentElement.scrollWidth") <= width
         finally:
-            # Other tests change this machine's addresses, and the page retries the requests that fail for it.
-            complaints = [text for text in complaints if not re.search(f"{tolerated}|ERR_NETWORK_CHANGED", text)]
+            complaints = [text for text in complaints if not re.search(tolerated, text)]
             assert not complaints, complaints
 
 
