@@ -135,6 +135,7 @@ class Course:
             may_lose_nodes=not options.only
             or any(each.scenario.subject is Subject.PLACE for each in options.selection),
             names_requests=bool(options.requests),
+            names_scenarios=bool(options.only),
             rate=options.rate,
             upgrades=installed.upgrades if installed else (),
             deployer=installed.deployer if installed else None,

@@ -99,6 +99,9 @@ def list_applicable(topology: Topology, steps: int) -> list[Planned]:
     }
     kinds = (each for each in SCENARIOS.values() if each.scenario.applies(topology))
     planned = [replace(each, subject=name) for each in kinds for name in subjects[each.scenario.subject]]
+    planned = [
+        each for each in planned if not (found := topology.find(each.subject)) or each.scenario.suits(topology, found)
+    ]
     return sorted(
         planned, key=lambda each: (each.scenario.order, subjects[each.scenario.subject].index(each.subject))
     )

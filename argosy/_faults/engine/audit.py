@@ -43,5 +43,14 @@ async def audit_writes(bench: Bench, since_s: float) -> list[Write] | None:
             ledger.end_audit()
 
 
+async def await_last_looks(bench: Bench) -> None:
+    """Look once more for the keys of `--once` that the last audit has found. Raises Interrupted."""
+
+    def are_done() -> bool:
+        return not sum(each.call_last_looks(bench.now()) for each in bench.traffic.ledgers)
+
+    await bench.wait(are_done, bench.settings.recovery_timeout_s, "for what --once must find")
+
+
 def _were_read(writes: Sequence[Write], since_s: float) -> bool:
     return all(each.last_read and each.last_read.sent_s >= since_s for each in writes)

@@ -21,6 +21,7 @@ from argosy._faults.engine.judges.crashes import has_stayed_up, is_crash_looping
 from argosy._faults.engine.judges.requests import is_quiet, list_failed
 from argosy._faults.engine.lapses import Handle as Handle
 from argosy._faults.engine.lapses import find_early_end, find_lapse
+from argosy._faults.engine.traffic.call_log import CallLog
 from argosy._faults.engine.traffic.sending import Sending
 from argosy._faults.engine.usage_log import UsageLog
 from argosy._faults.injection import Injection
@@ -64,6 +65,8 @@ class Settings:
     """Whether a scenario may be planned that disturbs a whole node."""
     names_requests: bool = True
     """Whether the user has chosen the requests."""
+    names_scenarios: bool = False
+    """Whether the user has chosen each scenario that runs."""
     rate: float = 10.0
     """The requests per second."""
     upgrades: Sequence[Sequence[str]] = field(default=(), repr=False)
@@ -87,6 +90,7 @@ class Bench:
     progress: Progress
     topology: Topology = field(default_factory=Topology)
     usage: UsageLog = field(default_factory=UsageLog)
+    calls: CallLog = field(default_factory=CallLog)
     calm_s: float = 0.0
     """Since when nothing has disturbed the application."""
     lingering: contextlib.AsyncExitStack = field(default_factory=contextlib.AsyncExitStack)

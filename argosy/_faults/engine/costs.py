@@ -28,9 +28,9 @@ async def measure_costs(bench: Bench) -> dict[str, Cost]:
     workloads = {*bench.topology.clients, *(one for each in bench.topology.dependencies for one in each.workloads)}
     pods = bench.observer.list_pods(workloads)
     try:
-        before, begun_s = await _read(bench, pods), bench.now()
+        before, begun_s = await read_metrics(bench, pods), bench.now()
         await bench.sleep(WINDOW_S)
-        after, ended_s = await _read(bench, pods), bench.now()
+        after, ended_s = await read_metrics(bench, pods), bench.now()
     except ApiError, TimeoutError:
         return {}
     # A command's run stands for an unknown number of requests.
@@ -49,7 +49,7 @@ async def measure_costs(bench: Bench) -> dict[str, Cost]:
     return costs
 
 
-async def _read(bench: Bench, pods: list[JsonObject]) -> Counter[tuple[str, str]]:
+async def read_metrics(bench: Bench, pods: list[JsonObject]) -> Counter[tuple[str, str]]:
     """Return the sums of some metrics, by pod and metric."""
     client, sums = bench.application.owners.client, Counter[tuple[str, str]]()
     nodes, wanted = {node_of(pod) for pod in pods} - {""}, (CPU, MEMORY, PACKETS)

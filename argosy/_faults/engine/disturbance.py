@@ -15,7 +15,7 @@ from argosy._faults.engine.account.allowances import Allower
 from argosy._faults.engine.application.topology import Topology
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.changes.runner import ChangeAction
-from argosy._faults.engine.evidence import NO_OUTAGE, Category, Cause, Evidence, Failure, Outage
+from argosy._faults.engine.evidence import NO_OUTAGE, Category, Cause, Dependency, Evidence, Failure, Outage
 from argosy._faults.engine.judges.judgement import Judge
 from argosy._faults.engine.strike import ActiveFault, Strike
 from argosy.deploy.faults.schedule import ALL_PODS, ANY_POD, WRITER
@@ -66,6 +66,10 @@ class Scenario:
     """Returns why the scenario does not apply, or None if it does."""
     applies: Callable[[Topology], object] = lambda _topology: True
     """Returns whether the application has what it acts on. If not, it is neither planned nor missed."""
+    suits: Callable[[Topology, Dependency], bool] = lambda _topology, _dependency: True
+    """Returns the same for one dependency."""
+    is_harsh: bool = False
+    """Whether it could hurt real users or their data, so that it needs the temporary cluster or `--only`."""
 
     shown_as: str = ""
     """The name of the scenario whose place it takes, if it has one."""

@@ -13,6 +13,7 @@ from argosy._diagnosis.pod_facts import PodFacts
 from argosy._diagnosis.traffic.findings import Cause as Cause
 from argosy._diagnosis.traffic.findings import Edit as Edit
 from argosy._diagnosis.traffic.findings import Fix as Fix
+from argosy._diagnosis.traffic.samples import Outcome
 from argosy._diagnosis.traffic.samples import Request as Request
 from argosy._diagnosis.traffic.timelines import Exit as Exit
 from argosy._diagnosis.traffic.timelines import PodEvent as PodEvent
@@ -56,6 +57,8 @@ class Outage:
     """Whether calls get no response, on connections that work again afterwards."""
     forgets_connections: bool = False
     """Whether the open connections never work again, although nothing closes them."""
+    hits_some: bool = False
+    """Whether most calls still work, so that waiting for a probe to fail several times in a row is pointless."""
     fails_lookups: bool = False
     replaces_pods: bool = False
     """Whether the dependency's pods are replaced, so that clients may notice only after their return."""
@@ -99,6 +102,8 @@ class Symptom(StrEnum):
     """Pods stayed unready or kept crashing, or requests kept failing, until the check gave up."""
     LOST_WRITES = "lost-writes"
     """The request of `--eventually` did not come to succeed for keys that were acknowledged."""
+    REPEATED_WORK = "repeated-work"
+    """A call was repeated without any fault, or a response had the text of `--once` twice."""
 
 
 @dataclass(frozen=True)
@@ -121,7 +126,53 @@ class Write:
     @property
     def is_kept(self) -> bool:
         """Whether it was found after the scenario's end."""
-        return self.last_read is not None and not self.last_read.has_failed
+        return self.last_read is not None and has_found(self.last_read)
+
+
+def has_found(read: Request) -> bool:
+    """Return whether a look has found its key, even if the work for that was done twice."""
+    return read.outcome in (Outcome.OK, Outcome.REPEATED)
+
+
+@dataclass(frozen=True)
+class Repeat:
+    """A POST or PATCH call for a key that was like an earlier one, which its dependency had not turned down."""
+
+    key: str
+    workload: str
+    dependency: str
+    method: str
+    sent_s: float
+    """When the check sent the request with that key."""
+    again_s: float
+    was_answered: bool
+    """Whether the earlier call got a response."""
+    is_other_pod: bool
+    is_idempotent: bool
+    """Whether both calls had the same idempotency key."""
+
+
+@dataclass(frozen=True)
+class CallCount:
+    """The calls and connections of one workload to one dependency in some time, and what may have caused them."""
+
+    length_s: float
+    calls: int
+    pods: int
+    requests: int
+    looks: int
+    """The requests of `--eventually`."""
+
+
+@dataclass(frozen=True)
+class CallGrowth:
+    """How often a workload called a dependency before its fault, during it, and at the end if errors went on."""
+
+    workload: str
+    dependency: str
+    usual: CallCount
+    during: CallCount | None
+    after: CallCount | None
 
 
 @dataclass(frozen=True)
@@ -144,6 +195,8 @@ class Dependency:
     is_optional: bool = False
     peers: tuple[str, ...] = ()
     """The other workloads behind the Service that its users call, such as other versions."""
+    speaks_http: bool = False
+    """Whether it was seen to be called in plain HTTP/1."""
 
     @property
     def workloads(self) -> tuple[str, ...]:
@@ -325,6 +378,11 @@ class Evidence:
     """Those after the recovery, or None if they were not measured."""
     writes: Sequence[Write] = ()
     """Those that were acknowledged since the application was last disturbed, until it had recovered."""
+    doubled: Sequence[Write] = ()
+    """The writes for which a response had the text of `--once` several times."""
+    repeats: Sequence[Repeat] = ()
+    calls: Sequence[CallGrowth] = ()
+    """Those of an outage, unless its action has counted them itself."""
     stall_s: float = 0.0
     """The longest time for which the check got no CPU."""
     is_overloaded: bool = False

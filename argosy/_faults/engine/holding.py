@@ -97,17 +97,19 @@ async def hold_outage(
     affected: Collection[str],
     least_s: float,
     resets: Sequence[Callable[[], Handle]] = (),
+    then: Sequence[Callable[[], Handle]] = (),
 ) -> int | None:
     """Inject faults, heal them and wait for the recovery. Return how much they hit, or None if that is not known.
 
     `affected` are the workloads that must come through. Not even `--outage` makes it shorter than `least_s`.
-    `resets` are injected briefly, to end open connections.
+    `resets` are injected briefly, to end open connections. The faults of `then` follow for `least_s`.
     """
     pods = bench.observer.list_pods(affected)
     evidence.hit = sorted(map(meta.name, pods))
     is_optional = evidence.dependency is not None and evidence.dependency.is_optional
     failing_s = [_measure_failing_s(probe) for _, probe in _list_probes(pods, ("liveness", "readiness")).values()]
     usual_s = REFUSAL_S if evidence.outage.fails_at_once else min(MAX_BACKOFF_S, max([least_s, *failing_s]))
+    usual_s = least_s if evidence.outage.hits_some else usual_s
     await bench.read_facts(evidence)
     evidence.fault_s = bench.now()
     async with bench.inject(*faults) as handles:
@@ -121,6 +123,10 @@ async def hold_outage(
         if evidence.outage.hinders_calls:
             await try_unready_pods(bench, evidence)
         evidence.healed_s = bench.now()
+    if then:
+        async with bench.inject(*then) as later:
+            await bench.sleep(least_s, "while the fault lasts")
+            evidence.healed_s, handles = bench.now(), handles + later
     evidence.text += f" for {evidence.healed_s - begun_s:.0f} s"
     evidence.has_recovered = await bench.recover(bench.now())
     await bench.read_facts(evidence)

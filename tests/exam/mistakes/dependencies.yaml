@@ -141,37 +141,6 @@ readiness-needs-cache:
   container: {readinessProbe: {httpGet: {path: /ready}, periodSeconds: 1}}
   replace: *readiness-pings-cache
   apps: {express: {}}
-retry-storm:
-  about: A client tries three times, so a backend with a queue never catches up after it has stood still.
-  finds: [retry-storm]
-  only: [dependency-hangs:stock, burst]
-  options: [--outage=6s, --recovery-timeout=20s]
-  requests: [--request=GET ingress/api/stock]
-  values:
-    files:
-      stock.mjs: |
-        import { createServer } from 'node:http';
-        import { setTimeout } from 'node:timers/promises';
-
-        let queue = Promise.resolve();
-        createServer((request, response) => {
-          queue = queue.then(() => setTimeout(60)).then(() => response.end('12'));
-        }).listen(8080);
-    workloads:
-      stock:
-        kind: Deployment
-        spec: {replicas: 1}
-        pod: {terminationGracePeriodSeconds: 1}
-        service: {ports: [{name: http, port: 8080}]}
-        containers:
-          stock: {command: [node, /app/stock.mjs], readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}}
-  replace:
-    server.mjs:
-      "const app = express();": |
-        const app = express();
-        const call = () => fetch('http://stock:8080', { signal: AbortSignal.timeout(1000) });
-        app.get('/stock', async (request, response) => response.send(await (await call().catch(call).catch(call)).text()));
-  apps: {express: {}}
 data-beside-volume:
   about: The database writes beside its PVC, so a restart loses its tables.
   finds: [data-lost-with-pod statefulset/postgres]

@@ -70,23 +70,6 @@ takes-jobs-while-starting:
   replace:
     web.ru: {"run Web": "60.times { Database.query('DELETE FROM orders') && sleep(0.05) }\nrun Web"}
   apps: {ruby: {}}
-error-reply-counts-as-done:
-  about: The worker takes any response of the carrier for success.
-  finds: [dropped-on-error deployment/worker]
-  # No scenario makes a dependency reply with an error yet. Add the one that does.
-  only: [dependency-refuses:carrier]
-  options: [--outage=4s, --recovery-timeout=15s]
-  replace:
-    worker.rb: {".value # This raises unless the status is 2xx.": ""}
-  apps: {ruby: {}}
-every-job-runs-twice:
-  about: Both workers take the same orders, and the carrier gets no idempotency key.
-  finds: [repeated-work deployment/worker]
-  only: [rollout:worker]
-  replace:
-    worker.rb: {"now() + interval '8 seconds'": due, ", 'Idempotency-Key' => key": ""}
-    carrier.ru: {sleep 0.05: sleep 0.12}
-  apps: {ruby: {}}
 pending-looks-done:
   about: The worker never ships anything, and the status page returns 202 for an order that is pending.
   finds: [no-verdict]

@@ -24,6 +24,8 @@ SHOWN_BY: Final = {
     "no-readiness-probe": ("no-readiness-probe",),
     "ignores-sigterm": ("ignores-sigterm",),
     "grace-period-too-short": ("grace-period-too-short",),
+    "retries-multiply": ("retry-storm",),
+    "repeated-work": ("repeated-work",),
 }
 """The rules of risks, each with the causes of a failed scenario that say the same."""
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"

@@ -3,7 +3,7 @@
 import contextlib
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy._diagnosis.traffic.samples import Outcome
@@ -20,6 +20,7 @@ from argosy._faults.engine.application.singletons import find_max_downtimes, fin
 from argosy._faults.engine.application.topology import Survey, is_called, learn_topology
 from argosy._faults.engine.audit import audit_writes
 from argosy._faults.engine.bench import Bench
+from argosy._faults.engine.calls import list_repeats, speaks_http
 from argosy._faults.engine.evidence import Request
 from argosy._faults.engine.judges.durability import describe_lost, list_lost
 from argosy._faults.engine.judges.judgement import BUSY
@@ -101,6 +102,7 @@ async def run_baseline(bench: Bench, wishes: Wishes, logbook: Logbook) -> tuple[
     bench.traffic.expect(bench.traffic.list_since(bench.calm_s))
     await _audit(bench)
     await _learn(bench, wishes, logbook, since_s, guessed)
+    _require_stable_responses(bench)
     baseline = bench.traffic.list_since(bench.calm_s)
     reach = await _survey_reach(bench, baseline, entries, health_requests, guessed)
     logbook.doubts += list_doubts(reach)
@@ -133,14 +135,20 @@ async def _audit(bench: Bench) -> None:
                 f"--eventually {ledger.read_name} succeeds even for a key that was never written; "
                 "add a text that only the finished result has, as in --contains shipped"
             )
-        if ledger.changed_key:
+    if lost := list_lost(writes):
+        raise Unhealthy(f"even without faults, {describe_lost(lost, writes)}")
+
+
+def _require_stable_responses(bench: Bench) -> None:
+    """Raise Unhealthy if the response for a key has changed, unless that comes from work which was done twice."""
+    repeated = {each.key for each in list_repeats(bench, 0.0) if not each.is_idempotent}
+    for ledger in bench.traffic.ledgers:
+        if ledger.changed_key and ledger.changed_key not in repeated:
             raise Unhealthy(
                 f"--eventually {ledger.read_name} succeeded for key {ledger.changed_key} and later returned "
                 "something else, so a success may mean that the work is still pending; "
-                "add a text that only the finished result has, as in --contains shipped"
+                "add a text that only the finished result has, as in --once shipped"
             )
-    if lost := list_lost(writes):
-        raise Unhealthy(f"even without faults, {describe_lost(lost, writes)}")
 
 
 async def _wait_for_pods(bench: Bench) -> None:
@@ -283,6 +291,11 @@ async def _learn(bench: Bench, wishes: Wishes, logbook: Logbook, since_s: float,
         bench.settings.is_temporary,
     )
     bench.topology = topology = learn_topology(survey, wishes.optional)
+    topology.dependencies = [replace(each, speaks_http=speaks_http(bench, each)) for each in topology.dependencies]
+    if topology.dependencies and bench.calls.problem:
+        logbook.not_covered.append(
+            f"retries, repeated calls and error replies, because the calls cannot be seen: {bench.calls.problem}"
+        )
     topology.singletons = find_singletons([each.workload for each in wishes.singletons], topology, survey)
     limits = [(each.workload, each.max_downtime_s) for each in wishes.singletons]
     topology.max_downtimes_s = find_max_downtimes(limits, survey)

@@ -19,6 +19,7 @@ from argosy._base.config_file.schema import (
 )
 from argosy._faults.check.options import FILE_OPTIONS
 from argosy._faults.check.options.option import Kind, Option
+from argosy._faults.check.planning import SCENARIOS
 
 SEPARATORS: Final = {Kind.SETTING: "=", Kind.HEADER: ": "}
 """The kinds that the file has as a mapping, each with what joins a key and its value on the command line."""
@@ -71,6 +72,7 @@ def format_json_schema() -> str:
     for each in FILE_OPTIONS:
         if each.shown_default:
             schema["properties"][each.key]["default"] = each.shown_default
+    schema["properties"]["only"]["examples"] = list(dict.fromkeys(each.name for each in SCENARIOS.values()))
     return json.dumps(
         {"$schema": "http://json-schema.org/draft-07/schema#", "title": "argosy check", **schema}, indent=2
     )

@@ -20,7 +20,9 @@ from argosy._faults.check.running.aftermath import await_recovery, read_last_wor
 from argosy._faults.check.running.periods import close_period, keep_notable
 from argosy._faults.check.running.repair import repair
 from argosy._faults.engine import machine
+from argosy._faults.engine.audit import await_last_looks
 from argosy._faults.engine.bench import Bench, NotCovered, TooFewNodes
+from argosy._faults.engine.calls import list_repeats, measure_growth
 from argosy._faults.engine.caveats import collect_caveats
 from argosy._faults.engine.disturbance import Subject
 from argosy._faults.engine.evidence import Category, Evidence, Request, Symptom
@@ -185,6 +187,8 @@ class Attempts:
             self._acted_s = bench.now()
             await await_recovery(bench, evidence, calm_s, is_new_version=scenario.makes_version)
             await self._complete(evidence)
+            if evidence.category is Category.OUTAGE and not evidence.calls:
+                evidence.calls = measure_growth(bench, evidence, calm_s)
         if scenario.makes_version:
             evidence.workloads = self._list_workloads()
         change = await bench.application.journal.others.take_changes()
@@ -198,6 +202,7 @@ class Attempts:
         evidence.workloads, evidence.workers = self._list_workloads(), bench.topology.workers
         evidence.is_temporary = bench.settings.is_temporary
         await planned.scenario.action(bench, evidence)
+        await await_last_looks(bench)
         await self._complete(evidence)
         evidence.pods = [*evidence.pods, *bench.observer.list_neighbours()]
         evidence.requests = keep_notable(evidence.requests)
@@ -208,6 +213,9 @@ class Attempts:
         return Obstacle(Reason.DISTURBED, change) if change else None
 
     async def _act(self, planned: Planned, evidence: Evidence) -> Obstacle | None:
+        settings = self.bench.settings
+        if planned.scenario.is_harsh and not (settings.is_temporary or settings.names_scenarios):
+            raise NotCovered("it could hurt real users or their data; check the chart with -f, or name it in --only")
         if reason := planned.scenario.precondition(self.bench, evidence):
             raise NotCovered(reason)
         if planned.category is not Category.EXPERIMENT:
@@ -225,6 +233,10 @@ class Attempts:
         await bench.wait_for_responses(evidence.ended_s)
         recent = bench.traffic.list_since(evidence.fault_s - LEAD_S)
         evidence.requests = [each for each in recent if each.sent_s <= evidence.ended_s]
+        evidence.repeats = list_repeats(bench, evidence.fault_s, evidence.ended_s)
+        # Those that an earlier scenario has caused, and that showed late, are left to the time without faults.
+        since_s = 0.0 if evidence.category is Category.CALM else evidence.fault_s - LEAD_S
+        evidence.doubled = [each for ledger in bench.traffic.ledgers for each in ledger.take_doubled(since_s)]
         evidence.request_timeout_s = bench.settings.timeout_s
         evidence.targets = bench.topology.targets
         evidence.failed_jobs = list(observer.failed_jobs.values())

@@ -51,6 +51,14 @@ async def open_bench(
     traffic = Sending(Pace(settings.cluster, settings.namespace, settings.rate, settings.timeout_s))
     stack.push_async_callback(traffic.stop)
     bench = Bench(settings, application, observer, traffic, session.chaos, changes, Interrupt(stop.is_set), progress)
+
+    def list_ports() -> set[int]:
+        return {port for each in bench.topology.dependencies for port in each.ports}
+
+    nodes = [each.name for each in session.cluster.config.nodes]
+    await stack.enter_async_context(
+        bench.calls.watch(settings.cluster, settings.namespace, nodes, observer, list_ports)
+    )
     # Nothing needs to be undone on a temporary cluster that is lost.
     stack.callback(lambda: setattr(logbook, "unrestored", []) if bench.is_lost else None)
     start_gauges(bench, stack)

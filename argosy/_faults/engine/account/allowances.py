@@ -26,7 +26,7 @@ class Rule(Enum):
     LOST_POD = "a pod that is killed or cut off loses its own requests, and is away until it is back"
     DEPENDENCY_AWAY = "what needs a dependency may fail while that is away, and until it has recovered"
     RECONNECTING = "exiting is a fair way to get new connections"
-    BURST = "any request may fail in a burst"
+    BURST = "any request may fail in a burst or an overload"
     ALL_RESTARTED = "nothing can serve while all pods are replaced"
     SINGLETON = "you have declared that it has one pod"
     RETRY = "a retry saved it, and its pod may just have closed an idle connection"
@@ -35,6 +35,8 @@ class Rule(Enum):
     INSTALLATION = "a container may exit until what it needs has been installed"
     AFTERMATH = "errors may go on for --recovery-timeout after a fault"
     LOST_DATA = "it follows from the loss of data, which is a finding"
+    IDEMPOTENT = "both calls had the same idempotency key"
+    AT_LEAST_ONCE = "a call that is repeated after a fault is a risk, because its work may be done twice", Effect.RISK
     GRACE_PERIOD = "a kill at the end of the grace period is a risk, unless it has lost something", Effect.RISK
     NO_WAY_IN = "they reached no pod, so the way into the cluster was at fault", Effect.DOUBT
     NO_ROOM = "this cluster has no room for the new pods", Effect.DOUBT

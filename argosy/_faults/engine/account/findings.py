@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from argosy._diagnosis.traffic.scene import group
 from argosy._diagnosis.why.rules.phrases import pluralize
-from argosy._faults.engine.account import changes, losses, scope
+from argosy._faults.engine.account import changes, losses, repeats, scope
 from argosy._faults.engine.account.harms import Harm, Kind
 from argosy._faults.engine.evidence import Category, Evidence, Exchange, Exit, Failure, Request, Symptom, Write
 from argosy._faults.engine.judges.crashes import is_crash_looping
@@ -59,6 +59,7 @@ def describe_harms(evidence: Evidence, harms: Sequence[Harm]) -> list[Failure]:
     failures += _describe_keys(
         evidence, [each.detail for each in take(Kind.LOST_KEY) if isinstance(each.detail, Write)]
     )
+    failures += repeats.describe_failures(take(Kind.REPEATED_CALL), take(Kind.DONE_TWICE))
     failures += [_describe_silence(each.detail) for each in take(Kind.SILENT) if isinstance(each.detail, Exchange)]
     # Errors that never ended say the same.
     is_said = any(each.is_lasting and each.requests for each in failures)

@@ -8,6 +8,7 @@ from argosy._faults.engine.account import losses, scope
 from argosy._faults.engine.account.allowances import Allowance, Rule
 from argosy._faults.engine.account.harms import REQUESTS, Harm, Kind
 from argosy._faults.engine.evidence import Category, Evidence, Write
+from argosy._faults.engine.judges.calls import explain_storm
 from argosy._faults.engine.judges.crashes import is_crash_looping
 from argosy._faults.engine.judges.recovery import find_lost_data
 from argosy._faults.engine.judges.requests import MAX_QUIET_S, list_failed
@@ -35,9 +36,11 @@ def allow_in_faults(evidence: Evidence) -> Iterator[Allowance]:
 
 
 def allow_load(evidence: Evidence) -> Iterator[Allowance]:
-    """Doubt what a busy machine explains. It cannot explain a crash loop, or keys that stay missing."""
+    """Doubt what a busy machine explains. It cannot explain a crash loop, a storm, or keys that stay missing."""
     is_looping = any(is_crash_looping(each, evidence.unhindered_s) for each in evidence.pods if not each.deleted_s)
     yield Allowance(Rule.BUSY_MACHINE, {Kind.LOST_KEY}, covers=lambda each: _is_unread(evidence, each))
+    if explain_storm(evidence):  # A stall may have started that, as one in production would.
+        return
     if evidence.stall_s > MAX_STALL_S:
         # While this process stood still, so did the application, and timeouts ran out that normally would not.
         kinds = {Kind.UNREADY, Kind.SILENT, Kind.FAILED_JOB, *(() if is_looping else (Kind.EXIT, Kind.NOT_RECOVERED))}

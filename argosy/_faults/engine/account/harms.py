@@ -8,8 +8,19 @@ from enum import StrEnum
 from typing import Final
 
 from argosy._diagnosis.pod_facts import PodFacts
+from argosy._diagnosis.traffic.samples import Outcome
 from argosy._faults.engine.account.needless_outages import is_only_risk, list_withheld
-from argosy._faults.engine.evidence import Category, Evidence, Exchange, Exit, FailedJob, PodTimeline, Request, Write
+from argosy._faults.engine.evidence import (
+    Category,
+    Evidence,
+    Exchange,
+    Exit,
+    FailedJob,
+    PodTimeline,
+    Repeat,
+    Request,
+    Write,
+)
 from argosy._faults.engine.judges.durability import list_lost
 from argosy._faults.engine.judges.recovery import find_lost_data
 from argosy._faults.engine.judges.stalls import list_stalls
@@ -29,6 +40,9 @@ class Kind(StrEnum):
     """A pod failed it, and only a retry saved it."""
     STALL = "stall"
     LOST_KEY = "lost-key"
+    REPEATED_CALL = "repeated-call"
+    DONE_TWICE = "done-twice"
+    """The response for a key had the text of `--once` several times."""
     EXIT = "exit"
     """A container ended in a pod that nobody had deleted."""
     OOM_KILL = "oom-kill"
@@ -49,6 +63,8 @@ class Kind(StrEnum):
 
 
 REQUESTS: Final = frozenset({Kind.FAILED_REQUEST, Kind.RETRIED_REQUEST, Kind.STALL})
+BEYOND_LOAD: Final = frozenset({Kind.LOST_KEY, Kind.DONE_TWICE, Kind.GRACE_KILL, Kind.OOM_KILL})
+"""The harms that count even if this machine, and not the application, was the limit of a heavy load."""
 
 
 @dataclass(frozen=True)
@@ -63,7 +79,7 @@ class Harm:
     workload: str = ""
     requests: Sequence[Request] = ()
     """The request, or those that waited in a stall."""
-    detail: Exit | Write | Exchange | None = None
+    detail: Exit | Write | Exchange | Repeat | None = None
     text: str = ""
 
     @property
@@ -84,6 +100,10 @@ def list_harms(evidence: Evidence) -> list[Harm]:
     jobs = (_date_failure(evidence, each) for each in evidence.failed_jobs)
     timed = [each for each in (*in_pods, *jobs) if evidence.fault_s <= each.begun_s <= evidence.ended_s + SLACK_S]
     timed += _list_requests(evidence)
+    timed += (
+        Harm(Kind.REPEATED_CALL, each.again_s, each.again_s, workload=each.workload, detail=each)
+        for each in evidence.repeats
+    )
     if evidence.periods:
         timed = [
             each for each in timed if any(_is_within(each, one.begun_s, one.ended_s) for one in evidence.periods)
@@ -121,7 +141,9 @@ def _is_watched(evidence: Evidence, pod: PodTimeline) -> bool:
 
 def _list_requests(evidence: Evidence) -> Iterator[Harm]:
     for each in evidence.list_sent():
-        if each.has_failed or each.failed_pods:
+        if each.outcome is Outcome.REPEATED:  # No fault excuses that.
+            yield Harm(Kind.DONE_TWICE, each.sent_s, each.ended_s, detail=Write(each.key, each, each.name))
+        elif each.has_failed or each.failed_pods:
             kind = Kind.FAILED_REQUEST if each.has_failed else Kind.RETRIED_REQUEST
             yield Harm(kind, each.sent_s, each.ended_s, (*each.failed_pods, each.pod)[0], requests=[each])
     for stall in list_stalls(evidence):
@@ -184,6 +206,8 @@ def _list_results(evidence: Evidence) -> Iterator[Harm]:
         yield Harm(Kind.LOST_KEY, write.done, at_s, write.request.pod, detail=write)
     for pod in (each for each in list_withheld(evidence) if not is_only_risk(evidence, each)):
         yield Harm(Kind.NEEDLESS_OUTAGE, evidence.fault_s, evidence.healed_s, pod.name, pod.workload)
+    for write in evidence.doubled:
+        yield Harm(Kind.DONE_TWICE, write.done, at_s, detail=write)
     if evidence.stuck:
         yield Harm(Kind.STUCK, evidence.fault_s, at_s, text=evidence.stuck)
     for release, text in evidence.failed_tests.items():

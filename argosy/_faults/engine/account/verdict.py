@@ -5,12 +5,13 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from argosy._diagnosis.traffic.scene import group
-from argosy._faults.engine.account import general, singletons
+from argosy._faults.engine.account import general, repeats, singletons
 from argosy._faults.engine.account.allowances import Account, Allowance, Allower, Effect, Rule, settle_account
 from argosy._faults.engine.account.changes import describe_grace_kills
 from argosy._faults.engine.account.findings import describe_harms
 from argosy._faults.engine.account.harms import Harm, Kind, list_harms
 from argosy._faults.engine.evidence import Category, Evidence, Failure, Symptom
+from argosy._faults.engine.judges.calls import judge_calls
 from argosy._faults.engine.judges.durability import count_writes
 from argosy._faults.engine.judges.judgement import BUSY, Judge, Judgement, blame_load, combine
 from argosy._faults.engine.judges.requests import MIN_PER_REQUEST, are_enough
@@ -27,6 +28,7 @@ def draw_account(evidence: Evidence, allowers: Iterable[Allower]) -> Account:
     asked = (
         general.allow_consequences,
         singletons.allow_singletons,
+        repeats.allow_repeats,
         *allowers,
         general.allow_in_faults,
         general.allow_load,
@@ -36,7 +38,7 @@ def draw_account(evidence: Evidence, allowers: Iterable[Allower]) -> Account:
 
 def judge(evidence: Evidence, account: Account, judges: Iterable[Judge]) -> Judgement[Failure]:
     """Return the judgement on one run. Its findings are the harms that no allowance has claimed, and nothing else."""
-    general_judges = (singletons.judge_shared_node, count_writes, describe_exchanges, _judge_amount)
+    general_judges = (singletons.judge_shared_node, count_writes, describe_exchanges, judge_calls, _judge_amount)
     asked = [each(evidence) for each in (_judge_action, *judges, *general_judges)]
     assert not any(each.findings for each in asked)
     by_text = group(account.claimed, lambda claim: (claim[0].rule, claim[0].circumstance)).values()
@@ -47,7 +49,8 @@ def judge(evidence: Evidence, account: Account, judges: Iterable[Judge]) -> Judg
 def _judge_claim(evidence: Evidence, allowance: Allowance, harms: Sequence[Harm]) -> Judgement[Failure]:
     rule, circumstance = allowance.rule, allowance.circumstance
     if rule.effect is Effect.RISK:
-        return Judgement(risks=describe_grace_kills(evidence, harms))
+        describe = repeats.describe_risks if rule is Rule.AT_LEAST_ONCE else describe_grace_kills
+        return Judgement(risks=describe(evidence, harms))
     if rule.effect is Effect.EXCUSED:
         risks = singletons.list_needless_losses(evidence, harms) if rule is Rule.SINGLETON else []
         if not circumstance or not (failed := [each for each in harms if each.kind is Kind.FAILED_REQUEST]):

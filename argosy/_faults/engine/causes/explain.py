@@ -7,8 +7,9 @@ from functools import partial
 
 from argosy._diagnosis.traffic import availability, exits, lineup, startup
 from argosy._diagnosis.traffic.scene import Explained, Loss, Scene, format_errors
-from argosy._faults.engine.causes import downtime, outages, pods, recovery, steps, stuck, writes
+from argosy._faults.engine.causes import downtime, outages, pods, recovery, repeats, steps, stuck, writes
 from argosy._faults.engine.evidence import Category, Cause, Evidence, Failure, Symptom
+from argosy._faults.engine.judges.calls import explain_storm
 
 
 def find_causes(evidence: Evidence, failure: Failure) -> list[Cause]:
@@ -59,6 +60,8 @@ def _apply_rules(scene: Scene, evidence: Evidence, failure: Failure) -> Iterable
             return pods.explain_ends(scene, evidence, failure)
         case Symptom.LOST_WRITES:
             return writes.explain_lost_writes(evidence, failure.writes)
+        case Symptom.REPEATED_WORK:
+            return repeats.explain_repeats(evidence, failure)
         case Symptom.STALL:
             return list(steps.explain_stall(evidence, scene, failure))
         case Symptom.NOT_RECOVERED | Symptom.LASTING_ERRORS | Symptom.NOT_SERVING if (
@@ -78,7 +81,7 @@ def _apply_rules(scene: Scene, evidence: Evidence, failure: Failure) -> Iterable
             rules: tuple[lineup.Rule, ...] = availability.explain_gaps, exits.explain_exits
             found = lineup.explain_losses(scene, lost or [each for each in scene.requests if each.has_failed], rules)
             return [each.cause for each in found] or recovery.explain_no_recovery(scene, evidence, failure)
-    causes = recovery.explain_no_recovery(scene, evidence, failure)
+    causes = recovery.explain_no_recovery(scene, evidence, failure) or explain_storm(evidence)
     if not causes and evidence.category is Category.LOSS:
         rules = startup.explain_unready_endpoints, *lineup.RULES[2:]
         causes = [each.cause for each in lineup.explain_losses(scene, lost, rules)]

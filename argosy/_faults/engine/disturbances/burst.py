@@ -5,7 +5,7 @@ from typing import Final
 
 from argosy._faults.engine.account import outages
 from argosy._faults.engine.account.allowances import Allowance, Rule
-from argosy._faults.engine.account.harms import Kind
+from argosy._faults.engine.account.harms import BEYOND_LOAD, Kind
 from argosy._faults.engine.application.observer import read_cpu_times
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.causes.events import explain_burst
@@ -48,7 +48,7 @@ def _allow(evidence: Evidence) -> Iterator[Allowance]:
     yield from outages.allow_unreadiness(evidence, Rule.BURST)
     if is_busy(evidence):
         circumstance = f"while {evidence.read_own(BurstFacts).cpu_use:.0%} of its CPU time was in use"
-        kinds = set(Kind) - {Kind.LOST_KEY, Kind.GRACE_KILL, Kind.OOM_KILL}
+        kinds = set(Kind) - BEYOND_LOAD
         yield Allowance(Rule.BUSY_MACHINE, kinds, circumstance=circumstance)
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from argosy._base.host import real_host
 from argosy._diagnosis.traffic.samples import Outcome
-from argosy._faults.engine.evidence import Request
+from argosy._faults.engine.evidence import Request, has_found
 from argosy._faults.engine.traffic import probed
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Traffic, Written
 from argosy._faults.engine.traffic.ledger import MAX_ASKED, Ledger
@@ -74,7 +74,9 @@ class _Reader:
     def __init__(self, read: probed.Probed, pace: Pace, on_misread: Callable[[Request], None]) -> None:
         self._on_misread = on_misread
         patience_s = pace.timeout_s * (MAX_ASKED / READS_IN_FLIGHT + 1)
-        self.ledger = Ledger(str(read), patience_s, compares=not read.request.contains)
+        self.ledger = Ledger(
+            str(read), patience_s, compares=not read.request.contains, counts=bool(read.request.once)
+        )
         self._has_found = False
         own = replace(pace, rate=READ_RATE, max_in_flight=READS_IN_FLIGHT)
         self._flow = read.start_with_keys(own, str(read), self._note, [UNWRITTEN_KEY])
@@ -87,16 +89,16 @@ class _Reader:
         self._flow.stop()
 
     def _note(self, key: str, read: Request) -> None:
-        if read.status == HTTPStatus.ACCEPTED and not read.has_failed:
+        if read.status == HTTPStatus.ACCEPTED and has_found(read):
             read = replace(read, outcome=Outcome.UNEXPECTED, error="HTTP 202, which means that the work is not done")
         if key == UNWRITTEN_KEY:
-            self.ledger.finds_anything = not read.has_failed
+            self.ledger.finds_anything = has_found(read)
             return
-        if not read.has_failed and not self._has_found:
+        if has_found(read) and not self._has_found:
             self._has_found = True
             self._flow.add_keys([UNWRITTEN_KEY])  # At first, it may have failed only because no route was ready.
         # Until its job is done, a key may rightly be missing.
-        if self.ledger.is_strict and read.has_failed and self.ledger.was_found(key):
+        if self.ledger.is_strict and not has_found(read) and self.ledger.was_found(key):
             self._on_misread(read)
         self.ledger.add_read(key, read)
         self.feed()

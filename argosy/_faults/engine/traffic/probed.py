@@ -69,7 +69,7 @@ class Probed:
         def note_sample(sample: ProbeSample) -> None:
             request = Request.from_sample(name, sample, state.via)
             if isinstance(sample, KeyedSample):
-                on_sample(sample.key, replace(request, checksum=sample.checksum))
+                on_sample(sample.key, replace(request, checksum=sample.checksum, key=sample.key))
             else:
                 on_sample("", request)
 

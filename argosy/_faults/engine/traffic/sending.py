@@ -5,6 +5,7 @@ import contextlib
 import copy
 import functools
 import itertools
+import math
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -67,17 +68,20 @@ def share_rate(rate: float, requests: Sequence[Traffic]) -> float:
 class Burst:
     """Many requests at once, in the form of a fault. They are only counted, because any of them may fail."""
 
-    def __init__(self, pace: Pace, requests: Mapping[str, Traffic], on_end: Callable[[], object]) -> None:
-        """Begin to send them. This blocks. Raises FaultError."""
+    def __init__(self, pace: Pace, requests: Mapping[str, Traffic], on_end: Callable[[], object] = bool) -> None:
+        """Begin to send them. They share the rate and the places of `pace`. This blocks. Raises FaultError."""
         self._sent: deque[Request] = deque(maxlen=MAX_KEPT)
         self._on_end = on_end
-        pace = replace(pace, rate=BURST_RATE, max_in_flight=BURST_IN_FLIGHT)
         self._flows = _start_all(pace, requests, self._sent.append)
 
     def heal(self) -> None:
         """Stop sending, and wait for the requests in flight."""
         self._on_end()
         self._flows.close()
+
+    def list_completed(self) -> list[Request]:
+        """Return the requests that have completed."""
+        return list(self._sent.copy())  # Only copying is atomic.
 
     @property
     def hits(self) -> int:
@@ -193,7 +197,20 @@ class Sending:
 
     def start_burst(self, on_end: Callable[[], object]) -> Burst:
         """Send many of the repeatable requests at once, beside the steady ones. This blocks. Raises FaultError."""
-        return Burst(self._pace, self.list_repeatable(), on_end)
+        pace = replace(self._pace, rate=BURST_RATE, max_in_flight=BURST_IN_FLIGHT)
+        return Burst(pace, self.list_repeatable(), on_end)
+
+    def start_load(self, names: Collection[str], rate: float, max_in_flight: int = 0) -> Burst:
+        """Send some of `reads` at a further rate. This blocks. Raises FaultError."""
+        # A probe with a limit is left out of the cluster's recording, so this one has a limit that it cannot reach.
+        places = max_in_flight or math.ceil(2 * rate * self._pace.timeout_s)
+        pace = replace(self._pace, rate=rate, max_in_flight=places)
+        return Burst(pace, {name: self._requests[name] for name in names})
+
+    @property
+    def rate_of_each(self) -> float:
+        """How often per second each of the steady requests is sent."""
+        return share_rate(self._pace.rate, list(self._requests.values()))
 
     def start_reads(
         self, names: Collection[str], rate: float, in_flight: int, on_sample: Callable[[Request], None]

@@ -4,7 +4,9 @@ from argosy._diagnosis.traffic.samples import decode_samples
 from argosy._faults.check.judging.attempts import Attempt, assess
 from argosy._faults.check.logbook import Run
 from argosy._faults.check.planning import SCENARIOS, Planned
+from argosy._faults.engine.capacity import Capacity
 from argosy._faults.engine.disturbances.chart_upgrade import UpgradeFacts
+from argosy._faults.engine.disturbances.overload import OverloadFacts
 from argosy._faults.engine.disturbances.release_upgrade import ChangeFacts
 from argosy._faults.engine.evidence import Category, Evidence, PodTimeline, Request
 from argosy._faults.engine.judges.bursts import BurstFacts
@@ -17,6 +19,7 @@ OWN = {
     BurstFacts: BurstFacts(cpu_use=0.0, is_weak=False),
     UpgradeFacts: UpgradeFacts({}),
     ChangeFacts: ChangeFacts(),
+    OverloadFacts: OverloadFacts(Capacity(20.0, is_level=True, cpu_use=0.0, milli={})),
 }
 """The usual facts of the scenarios that have their own."""
 UNDER_TRAFFIC = [
