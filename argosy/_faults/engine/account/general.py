@@ -7,6 +7,7 @@ from argosy._diagnosis.traffic.samples import Outcome
 from argosy._faults.engine.account import losses, scope
 from argosy._faults.engine.account.allowances import Allowance, Rule
 from argosy._faults.engine.account.harms import REQUESTS, Harm, Kind
+from argosy._faults.engine.causes.outages import has_only_timed_out
 from argosy._faults.engine.evidence import Category, Evidence, Write
 from argosy._faults.engine.judges.calls import explain_storm
 from argosy._faults.engine.judges.crashes import is_crash_looping
@@ -50,6 +51,9 @@ def allow_load(evidence: Evidence) -> Iterator[Allowance]:
     if not evidence.is_overloaded:
         return
     yield Allowance(Rule.BUSY_MACHINE, {Kind.STALL, Kind.UNREADY})
+    yield Allowance(
+        Rule.BUSY_MACHINE, {Kind.NEEDLESS_OUTAGE}, covers=lambda each: has_only_timed_out(evidence, each.pod)
+    )
     if evidence.category is not Category.OUTAGE and not evidence.stuck:
         yield Allowance(Rule.BUSY_MACHINE, {Kind.EXIT}, covers=lambda each: each.is_probe_kill and not is_looping)
     # Requests that still fail are a finding of their own, which says the same.

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from argosy._diagnosis.traffic.scene import group
 from argosy._faults.engine.causes.explain import build_scene
-from argosy._faults.engine.causes.outages import explain_needless_outage
+from argosy._faults.engine.causes.outages import explain_needless_outage, has_only_timed_out
 from argosy._faults.engine.evidence import Evidence, Failure, PodTimeline, Request
 from argosy._faults.engine.judges.judgement import Judgement
 from argosy._faults.engine.judges.readiness import is_health_request
@@ -58,6 +58,8 @@ def judge_needless_outages(evidence: Evidence) -> Judgement[Failure]:
     """Give the risks for the probes that may be right."""
     risks = []
     for pod in (each for each in list_withheld(evidence) if is_only_risk(evidence, each)):
+        if evidence.is_overloaded and has_only_timed_out(evidence, pod.name):
+            continue
         for cause in explain_needless_outage(build_scene(evidence), evidence, pod):
             if pod.workload in evidence.singletons:
                 cause = replace(

@@ -11,6 +11,7 @@ from argosy._diagnosis.traffic.samples import Outcome
 from argosy._diagnosis.traffic.scene import SLACK_S, Scene, format_errors, format_seconds, group, shorten
 from argosy._diagnosis.why.rules.phrases import pluralize
 from argosy._faults.engine.evidence import Cause, Evidence, Exit, Fix, PodEvent, PodTimeline, Request
+from argosy._kube.objects import meta
 from argosy._kube.objects.types import JsonObject
 
 _SERVER_ERRORS: Final = (Outcome.SERVER_ERROR, Outcome.BAD_GATEWAY, Outcome.GATEWAY_TIMEOUT)
@@ -184,13 +185,23 @@ def _was_up(scene: Scene, pod: PodTimeline, request: Request) -> bool:
     return all(each.at_s > request.ended_s + 1.0 for each in exits.list_own_exits(scene, pod))
 
 
+def has_only_timed_out(evidence: Evidence, name: str) -> bool:
+    """Return whether a pod's readiness probe may have failed only for lack of time, as it can on a busy machine."""
+    failures = [
+        one
+        for each in evidence.pods
+        if each.name == name
+        for one in _list_probe_failures(evidence, each, "Readiness")
+    ]
+    return (
+        all(_NO_RESPONSE.search(each.message) for each in failures) if failures else not evidence.outage.fails_at_once
+    )
+
+
 def explain_needless_outage(scene: Scene, evidence: Evidence, pod: PodTimeline) -> list[Cause]:
     """Return the cause for a pod that served its requests while it was unready, if its probe needs the dependency."""
     cause, dependency = describe_readiness(scene, evidence, pod), name_dependency(evidence)
-    failures = _list_probe_failures(evidence, pod, "Readiness")
-    # On a busy machine, a probe may time out by itself.
-    is_doubtful = evidence.is_overloaded and all(_NO_RESPONSE.search(each.message) for each in failures)
-    if cause is None or cause.rule != "readiness-needs-dependency" or is_doubtful:
+    if cause is None or cause.rule != "readiness-needs-dependency":
         return []
     advice = f"If other requests do need {dependency}, add one of them with --request."
     text = f"{cause.text}, although they still served the requests"
@@ -201,16 +212,21 @@ def describe_readiness(scene: Scene, evidence: Evidence, pod: PodTimeline) -> Ca
     """Say why a pod that kept running became unready during a fault, if it did."""
     unready_s = next((at_s for at_s, is_ready in pod.ready if not is_ready and at_s >= evidence.fault_s), None)
     failures = _list_probe_failures(evidence, pod, "Readiness")
-    if (
-        unready_s is None
-        or not failures
-        or any(each.at_s <= unready_s + 1.0 for each in exits.list_own_exits(scene, pod))
-    ):
+    if unready_s is None or any(each.at_s <= unready_s + 1.0 for each in exits.list_own_exits(scene, pod)):
         return None
-    container = exits.find_container(pod, failures[0].container)
+    # The kubelet limits the rate of a pod's Events, so earlier outages may have used them up.
+    has_responded = any(each.pod == pod.name and not each.has_failed for each in evidence.direct)
+    probed = [
+        each["name"] for each in meta.spec(pod.pod)["containers"] if has_responded and each.get("readinessProbe")
+    ]
+    if not failures and not probed:
+        return None
+    container = exits.find_container(pod, failures[0].container if failures else probed[0])
     probe, liveness = container.get("readinessProbe") or {}, container.get("livenessProbe") or {}
     subject = f"the readiness probe of {shorten(pod.workload)} ({patches.describe_probe(probe)})"
     reason = _find_reason(scene, evidence, pod, "Readiness", unready_s)
+    if not failures and evidence.outage.fails_at_once:  # No request has waited, so workers were free.
+        reason = _Reason.USES_DEPENDENCY
     timed_out = f"{subject} timed out, so its pods left the endpoints"
     if reason is _Reason.NO_FREE_WORKER:
         return _describe_busy_probe(evidence, pod, reason, timed_out, None)

@@ -23,7 +23,8 @@ def run_outage(
     run = Scenario(kind, "12", livenessProbe=LIVE)
     run.use_db()
     for pod in run.old:
-        run.fail_probe(pod, "Readiness", 102.0, how)
+        if how:
+            run.fail_probe(pod, "Readiness", 102.0, how)
         pod.ready += [(110.0, False), (131.0, True)]
         run.send(pod, range(101, 109), "HTTP 500" if has_failed_before else "", name=name)
         run.send(pod, range(135, 160), name=name)
@@ -52,13 +53,21 @@ def test_a_probe_that_withholds_working_pods_fails_with_a_fix(kind: str, latency
         {"health_requests": [GET]},
         {"serving": {GET: [API], "GET ingress/shop/orders": [API]}},
         {"kind": "dependency-slow", "latency_s": 3.0},
-        {"how": "context deadline exceeded", "is_overloaded": True},
     ],
     ids=str,
 )
 def test_a_probe_is_not_blamed_unless_the_pod_has_served_all_that_matters(difference: dict) -> None:
     attempt = run_outage(**difference)
     assert (attempt.outcome, attempt.risks) == ("passed", [])
+
+
+def test_a_probe_is_blamed_even_if_the_kubelet_has_dropped_its_events() -> None:
+    (finding,) = run_outage(how="", is_overloaded=True).findings
+    assert finding.causes[0].rule == "readiness-needs-dependency"
+
+
+def test_a_probe_that_times_out_on_a_busy_machine_has_no_verdict() -> None:
+    assert run_outage(how="context deadline exceeded", is_overloaded=True).outcome == "inconclusive"
 
 
 @pytest.mark.parametrize("difference", [{"has_guessed_requests": True}, {"singletons": {API: [GET]}}], ids=str)
