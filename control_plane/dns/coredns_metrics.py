@@ -30,6 +30,7 @@ LABELED_QUERY_TYPES: Final = frozenset(
     )
 )
 """The query types that get their own label value. All others are counted as `other`."""
+MAX_PENDING_SAMPLES: Final = 1024
 DROPPED_ZONE_LABEL: Final = "dropped"
 """The zone label for malformed queries and for those that match no server block."""
 
@@ -74,6 +75,8 @@ class DnsMetrics:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._started_at = clock.now()
+        self._pending: dict[Sample, int] = {}
+        """The queries that the request, response and size metrics lack so far. Like ones are added together."""
         self._requests: dict[tuple[str, str, str, str], int] = {}
         self._dnssec_requests: dict[str, int] = {}
         self._responses: dict[tuple[str, str, str], int] = {}
@@ -97,6 +100,19 @@ class DnsMetrics:
         """Record `count` like queries in the request, response, size, latency and cache metrics."""
         if not count:
             return
+        self._seconds.observe_many(latency_s, count, sample.zone)
+        self.cache_requests += sample.cache_requests * count
+        for kind in sample.cache_hits:
+            self.cache_hits[kind] += count
+        self._pending[sample] = self._pending.get(sample, 0) + count
+        if len(self._pending) >= MAX_PENDING_SAMPLES:
+            self._count_pending()
+
+    def _count_pending(self) -> None:
+        while self._pending:
+            self._count(*self._pending.popitem())
+
+    def _count(self, sample: Sample, count: int) -> None:
         zone, proto = sample.zone, sample.proto
         request_labels = (zone, proto, sample.family, sample.type)
         self._requests[request_labels] = self._requests.get(request_labels, 0) + count
@@ -106,10 +122,6 @@ class DnsMetrics:
             self._dnssec_requests[zone] = self._dnssec_requests.get(zone, 0) + count
         self._request_bytes.observe_many(sample.request_bytes, count, zone, proto)
         self._response_bytes.observe_many(sample.response_bytes, count, zone, proto)
-        self._seconds.observe_many(latency_s, count, zone)
-        self.cache_requests += sample.cache_requests * count
-        for kind in sample.cache_hits:
-            self.cache_hits[kind] += count
 
     def record_upstream_response(self, server: str, response: bytes, started_s: float) -> None:
         """Record the latency of a response from an upstream resolver."""
@@ -129,6 +141,7 @@ class DnsMetrics:
     def metric_families(self, server: str) -> list[MetricLines]:
         """Return all metric families. `server` is the listen address, as `dns://IP:PORT`."""
         self.before_scrape()
+        self._count_pending()
         same = {"server": server, "view": ""}
         requests = {(*same.values(), *labels): count for labels, count in self._requests.items()}
         secured = {(*same.values(), zone): count for zone, count in self._dnssec_requests.items()}

@@ -80,7 +80,7 @@ class ResponseMemo:
         # Other names in a response point into the question where they end alike, and would take on each query's case.
         # None does if the last label has a capital.
         table, key = self._exact, query[2:]
-        if (last_label := b"".join(question.name.labels[-2:])) != last_label.lower():
+        if (last_label := b"".join(question.name[-2:])) != last_label.lower():
             table, key = self._any_case, query[2:12] + name.lower() + query[end:]
         entry = table.get(key)
         if entry is None or entry.seen is None or exchange.received_s >= entry.until_s:

@@ -1,4 +1,4 @@
-"""A DNS message as flat lists of records (RFC 1035, section 4.1), with dnspython's names and record data.
+"""A DNS message as flat lists of records (RFC 1035, section 4.1), with dnspython's record data.
 
 `dns.message` is not used. It groups records into sets, whereas the plugins control the order and TTL of each record,
 and it takes three times as long for a query.
@@ -13,7 +13,6 @@ from typing import Final, NamedTuple
 import dns.exception
 import dns.name
 import dns.rdata
-import dns.wire
 from dns.name import Name
 from dns.rdata import Rdata
 from dns.rdataclass import IN
@@ -33,9 +32,11 @@ PARSE_ERRORS: Final = (dns.exception.DNSException, struct.error, ValueError, Loo
 
 _POINTER: Final = 0xC000
 _MAX_OFFSET: Final = 0x3FFF
-_HEADER: Final = "!6H"
-_QUERY: Final = "!HH"
-_RECORD: Final = "!HHIH"
+_MAX_LABEL_BYTES: Final = 63
+_MAX_NAME_BYTES: Final = 255
+_HEADER: Final = struct.Struct("!6H")
+_QUERY: Final = struct.Struct("!HH")
+_RECORD: Final = struct.Struct("!HHIH")
 _WITH_NAMES: Final = frozenset(
     RdataType[name]
     for name in ("NS", "CNAME", "SOA", "PTR", "MX", "RP", "AFSDB", "RT", "PX", "SRV", "NAPTR", "DNAME")
@@ -43,11 +44,15 @@ _WITH_NAMES: Final = frozenset(
 """The types whose data may contain compressed names (RFC 3597, section 4). The data of all others is left as bytes,
 which is faster and keeps dnspython from caching a class for every unknown type that a client sends."""
 
+Labels = tuple[bytes, ...]
+"""A name's labels in their original case, ending with the root's empty one. Creating dnspython's `Name` is slow."""
+ROOT: Final[Labels] = (b"",)
+
 
 class QuestionEntry(NamedTuple):
     """The name, record type and class that a DNS message's question section asks about."""
 
-    name: Name
+    name: Labels
     type: int
     class_: int
 
@@ -56,7 +61,7 @@ class QuestionEntry(NamedTuple):
 class ResourceRecord:
     """A DNS resource record, whose data is either parsed or in wire format."""
 
-    name: Name
+    name: Labels
     type: int
     ttl: int
     data: Rdata | bytes
@@ -102,36 +107,63 @@ class Message:
     @classmethod
     def parse(cls, data: bytes) -> Message:
         """Parse a message, ignoring any bytes after it. Raise one of PARSE_ERRORS if it is malformed."""
-        parser = dns.wire.Parser(data)
-        number, flags, questions, *counts = parser.get_struct(_HEADER)
-        queries = [
-            QuestionEntry(parser.get_name(decompress=True), *parser.get_struct(_QUERY)) for _ in range(questions)
-        ]
-        answer, authority, additional = ([_read_record(parser) for _ in range(count)] for count in counts)
-        return cls(number, flags, queries, answer, authority, additional)
+        number, flags, questions, answers, authorities, additionals = _HEADER.unpack_from(data)
+        message, at = cls(number, flags, [], [], [], []), _HEADER.size
+        for _ in range(questions):
+            name, at = _read_name(data, at)
+            message.questions.append(QuestionEntry(name, *_QUERY.unpack_from(data, at)))
+            at += _QUERY.size
+        if answers or authorities:
+            at = _read_records(data, at, answers, message.answer)
+            at = _read_records(data, at, authorities, message.authority)
+        _read_records(data, at, additionals, message.additional)
+        return message
 
     def to_wire(self) -> bytes:
         """Return the message in wire format, with compressed names."""
-        out = io.BytesIO()
-        offsets = _Offsets()
-        sections = (self.answer, self.authority, self.additional)
-        out.write(struct.pack(_HEADER, self.id, self.flags, len(self.questions), *map(len, sections)))
-        for query in self.questions:
-            _write_name(query.name, out, offsets)
-            out.write(struct.pack(_QUERY, query.type, query.class_))
-        for section in sections:
-            for record in section:
-                _write_record(record, out, offsets)
-        return out.getvalue()
+        questions, answer, authority, additional = self.questions, self.answer, self.authority, self.additional
+        out = bytearray(
+            _HEADER.pack(self.id, self.flags, len(questions), len(answer), len(authority), len(additional))
+        )
+        offsets: dict[Labels, int] = {}
+        for name, kind, class_ in questions:
+            _write_name(name, out, offsets)
+            out += _QUERY.pack(kind, class_)
+        for record in answer + authority + additional:
+            _write_name(record.name, out, offsets)
+            data = record.data
+            if not isinstance(data, bytes):
+                data = _encode_data(data, len(out) + _RECORD.size, offsets)
+            out += _RECORD.pack(record.type, record.class_, record.ttl, len(data)) + data
+        return bytes(out)
 
 
-def _read_record(parser: dns.wire.Parser) -> ResourceRecord:
-    name = parser.get_name(decompress=True)
-    kind, class_, ttl, size = parser.get_struct(_RECORD)
-    if kind not in _WITH_NAMES or not size:
-        return ResourceRecord(name, kind, ttl, parser.get_bytes(size), class_)
-    with parser.restrict_to(size):
-        return ResourceRecord(name, kind, ttl, dns.rdata.from_wire_parser(IN, kind, parser), class_)
+def _read_name(data: bytes, start: int) -> tuple[Labels, int]:
+    """Return a name and the offset after it. A query's name is plain, and dnspython reads or rejects all others."""
+    labels, at = [], start
+    while 0 < (size := data[at]) <= _MAX_LABEL_BYTES:
+        at += size + 1
+        labels.append(data[at - size : at])
+    if size == 0 and at - start < _MAX_NAME_BYTES:
+        return (*labels, b""), at + 1
+    name, size = dns.name.from_wire(data, start)
+    return name.labels, start + size
+
+
+def _read_records(data: bytes, at: int, count: int, section: list[ResourceRecord]) -> int:
+    """Append `count` records to a section, and return the offset after them."""
+    for _ in range(count):
+        name, at = _read_name(data, at)
+        kind, class_, ttl, size = _RECORD.unpack_from(data, at)
+        at += _RECORD.size
+        content: Rdata | bytes = data[at : at + size]
+        if at + size > len(data):
+            raise dns.exception.FormError
+        if kind in _WITH_NAMES and size:
+            content = dns.rdata.from_wire(IN, kind, data, at, size)
+        section.append(ResourceRecord(name, kind, ttl, content, class_))
+        at += size
+    return at
 
 
 class _Offsets(dict[Name, int]):
@@ -141,8 +173,8 @@ class _Offsets(dict[Name, int]):
     case-sensitive, so compression never changes a name's letter case.
     """
 
-    def __init__(self) -> None:
-        self.by_labels: dict[tuple[bytes, ...], int] = {}
+    def __init__(self, by_labels: dict[Labels, int]) -> None:
+        self.by_labels = by_labels
 
     def get(self, name: Name) -> int | None:  # type: ignore[override]
         return self.by_labels.get(name.labels)
@@ -151,30 +183,23 @@ class _Offsets(dict[Name, int]):
         self.by_labels[name.labels] = offset
 
 
-def _write_name(name: Name, out: io.BytesIO, offsets: _Offsets) -> None:
+def _write_name(labels: Labels, out: bytearray, offsets: dict[Labels, int]) -> None:
     """Write a compressed name. `Name.to_wire` builds a Name for each suffix, which took a third of a query's time."""
-    labels, known = name.labels, offsets.by_labels
-    while len(labels) > 1:
-        if (offset := known.get(labels)) is not None:
-            out.write((_POINTER | offset).to_bytes(2))
+    while label := labels[0]:
+        if labels in offsets:
+            out += (_POINTER | offsets[labels]).to_bytes(2)
             return
-        if (offset := out.tell()) <= _MAX_OFFSET:
-            known[labels] = offset
-        out.write(len(labels[0]).to_bytes() + labels[0])
+        if (offset := len(out)) <= _MAX_OFFSET:
+            offsets[labels] = offset
+        out.append(len(label))
+        out += label
         labels = labels[1:]
-    out.write(b"\0")
+    out.append(0)
 
 
-def _write_record(record: ResourceRecord, out: io.BytesIO, offsets: _Offsets) -> None:
-    _write_name(record.name, out, offsets)
-    if isinstance(record.data, bytes):
-        out.write(struct.pack(_RECORD, record.type, record.class_, record.ttl, len(record.data)) + record.data)
-        return
-    out.write(struct.pack(_RECORD, record.type, record.class_, record.ttl, 0))
-    start = out.tell()
-    record.data.to_wire(out, offsets)
-    end = out.tell()
-    # The length is known only now, because it depends on the compression.
-    out.seek(start - 2)
-    out.write(struct.pack("!H", end - start))
-    out.seek(end)
+def _encode_data(data: Rdata, offset: int, offsets: dict[Labels, int]) -> bytes:
+    """Return a record's data, compressed for its place at `offset` in the message."""
+    file = io.BytesIO()
+    file.seek(offset)
+    data.to_wire(file, _Offsets(offsets))
+    return file.getvalue()[offset:]

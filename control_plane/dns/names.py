@@ -27,7 +27,11 @@ def longest_matching_zone(name: str, zones: Collection[str]) -> str | None:
 
 
 def is_in_zones(name: str, zones: Collection[str]) -> bool:
-    return longest_matching_zone(name, zones) is not None
+    """Return whether one of a few zones contains the name."""
+    for zone in zones:  # noqa: SIM110 - A query asks this several times, and `any` takes twice as long.
+        if name.endswith(zone) and (not zone or name == zone or name[-len(zone) - 1] == "."):
+            return True
+    return False
 
 
 def ptr_name(ip: str) -> str:

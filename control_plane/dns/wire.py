@@ -33,6 +33,8 @@ from argosy.control_plane.dns.message import (
     FLAG_RD,
     FLAG_TC,
     PARSE_ERRORS,
+    ROOT,
+    Labels,
     Message,
     QuestionEntry,
     ResourceRecord,
@@ -73,7 +75,7 @@ class Question:
         query = message.questions[0]
         self.name = query.name
         """The queried name, in the letter case that the client used."""
-        self.normalized_name = names.normalize_name(_to_text(query.name))
+        self.normalized_name = names.normalize_name(name_to_text(query.name))
         self.type = type_name(query.type)
         self.class_ = "IN" if query.class_ == IN else dns.rdataclass.RdataClass.to_text(query.class_)
         self.max_udp_bytes = NON_EDNS_UDP_BYTES
@@ -91,15 +93,15 @@ class Question:
 
     def with_name_and_type(self, name: str, kind: str) -> Question:
         """Return a copy of this DNS query that asks for `name` and the record type `kind`, such as `A`, instead."""
-        query = QuestionEntry(_name(name), dns.rdatatype.from_text(kind), self.message.questions[0].class_)
+        query = QuestionEntry(_name(name).labels, dns.rdatatype.from_text(kind), self.message.questions[0].class_)
         message = replace(self.message, questions=[query], answer=[], authority=[])
         return Question(message, message.to_wire())
 
 
-def _to_text(name: Name) -> str:
+def name_to_text(name: Labels) -> str:
     """Return a name as text. dnspython is asked only if a character needs escaping, because it is slow."""
-    is_plain = not b"".join(name.labels).translate(None, _PLAIN_CHARACTERS)
-    return b".".join(name.labels).decode() if is_plain else name.to_text()
+    is_plain = name != ROOT and not b"".join(name).translate(None, _PLAIN_CHARACTERS)
+    return b".".join(name).decode() if is_plain else Name(name).to_text()
 
 
 @lru_cache(64)
@@ -130,9 +132,9 @@ def answer_count(message: bytes) -> int:
 
 def classify_response(message: bytes) -> str:
     """Classify a response as CoreDNS does: `success`, `denial` or `error`."""
-    if response_code(message) not in ("NOERROR", "NXDOMAIN"):
+    if (code := response_code(message)) not in ("NOERROR", "NXDOMAIN"):
         return "error"
-    return "success" if response_code(message) == "NOERROR" and answer_count(message) else "denial"
+    return "success" if code == "NOERROR" and answer_count(message) else "denial"
 
 
 def try_parse_message(data: bytes) -> Message | None:
@@ -157,7 +159,7 @@ def parse_query(data: bytes) -> Question | bytes:
     question = Question(message, data)
     if question.edns_version:
         reply = empty_response(question, recursion=False, authoritative=False)
-        reply.additional = [ResourceRecord(dns.name.root, RdataType.OPT, _BADVERS, b"", MAX_UDP_BYTES)]
+        reply.additional = [ResourceRecord(ROOT, RdataType.OPT, _BADVERS, b"", MAX_UDP_BYTES)]
         return reply.to_wire()
     return question
 
@@ -183,9 +185,9 @@ def append_cname_target(chain: bytes, target_response: bytes) -> bytes:
 def empty_response(question: Question, *, recursion: bool, authoritative: bool = True) -> Message:
     """Return a response that has no records yet."""
     # The query's other flags are not echoed. Its AD bit would claim that the answer was validated.
-    flags = question.message.flags & (FLAG_RD | FLAG_CD) | FLAG_QR
-    reply = Message(question.message.id, flags, question.message.questions)
-    reply.copy_flags(FLAG_AA | FLAG_RA, (FLAG_AA if authoritative else 0) | (FLAG_RA if recursion else 0))
+    query = question.message
+    flags = query.flags & (FLAG_RD | FLAG_CD) | FLAG_QR | FLAG_AA * authoritative | FLAG_RA * recursion
+    reply = Message(query.id, flags, query.questions, [], [], [])
     add_opt_record(reply, question)
     return reply
 
@@ -209,15 +211,17 @@ def render_response(
     if found.outcome is LookupOutcome.NODATA and question.type == "SOA" and question.normalized_name == zone.domain:
         reply.answer.append(soa_record(apex, zone.serial, ttl_s))
     elif found.outcome is LookupOutcome.ANSWER:
-        services = sum(record.type == "SRV" for record in found.records)
+        services = sum(record.type == "SRV" for record in found.records) if question.type == "SRV" else 0
         for record in _rotate(found.records, choose):
             # Echo the name in the query's letter case, which resolvers check to detect forged responses.
-            owner = question.name if record.name == question.normalized_name else _name(record.name)
+            owner = question.name if record.name == question.normalized_name else _name(record.name).labels
             reply.answer.append(to_resource_record(record, ttl_s, owner, services))
         if found.text:
             text = bytes([len(found.text)]) + found.text.encode("ascii")
             reply.answer.append(ResourceRecord(question.name, RdataType.TXT, DNS_VERSION_TTL_S, text))
-        reply.additional[:0] = [to_resource_record(record, ttl_s, _name(record.name)) for record in found.additional]
+        reply.additional[:0] = [
+            to_resource_record(record, ttl_s, _name(record.name).labels) for record in found.additional
+        ]
     else:
         if found.outcome is LookupOutcome.NXDOMAIN:
             reply.rcode = RCODES.index("NXDOMAIN")
@@ -229,7 +233,7 @@ def add_opt_record(reply: Message, question: Question) -> None:
     """Add an OPT record to the response if the query used EDNS (RFC 6891, section 6.1.1)."""
     if question.uses_edns:
         flags = DNSSEC_OK_BIT if question.wants_dnssec else 0
-        reply.additional.append(ResourceRecord(dns.name.root, RdataType.OPT, flags, b"", MAX_UDP_BYTES))
+        reply.additional.append(ResourceRecord(ROOT, RdataType.OPT, flags, b"", MAX_UDP_BYTES))
 
 
 def error_response(question: Question, code: str) -> bytes:
@@ -267,7 +271,9 @@ def truncate(data: bytes, question: Question, max_bytes: int) -> bytes:
 
 def soa_record(apex: str, serial: int, ttl_s: int) -> ResourceRecord:
     """Build the SOA record of the cluster domain or of a reverse zone."""
-    return ResourceRecord(_name(apex), RdataType.SOA, min(ttl_s, MAX_SOA_TTL_S), _soa_data(apex, serial, ttl_s))
+    return ResourceRecord(
+        _name(apex).labels, RdataType.SOA, min(ttl_s, MAX_SOA_TTL_S), _soa_data(apex, serial, ttl_s)
+    )
 
 
 @lru_cache(4)
@@ -282,8 +288,10 @@ def _name(text: str) -> Name:
     return dns.name.from_text(text or ".")
 
 
-def _rotate(found: Sequence[Record], choose: Chooser) -> list[Record]:
+def _rotate(found: Sequence[Record], choose: Chooser) -> Sequence[Record]:
     """Rotate records randomly, to spread out clients that use the first one. CNAMEs stay in front."""
+    if len(found) < 2:
+        return found
     aliases = [record for record in found if record.type == "CNAME"]
     others = [record for record in found if record.type != "CNAME"]
     if len(others) > 1:
@@ -292,7 +300,7 @@ def _rotate(found: Sequence[Record], choose: Chooser) -> list[Record]:
     return aliases + others
 
 
-def to_resource_record(record: Record, ttl_s: int, owner: Name, services: int = 1) -> ResourceRecord:
+def to_resource_record(record: Record, ttl_s: int, owner: Labels, services: int = 1) -> ResourceRecord:
     """Convert a cluster DNS record to a message's ResourceRecord whose name is `owner`.
 
     `services` is the number of SRV records in the answer, among which a total weight of 100 is divided.

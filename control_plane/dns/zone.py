@@ -32,7 +32,7 @@ class LookupOutcome(Enum):
     OUT_OF_ZONE = "not ours"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class LookupResult:
     """The outcome of a lookup in the cluster's DNS zone, and the records that it found."""
 
@@ -44,6 +44,10 @@ class LookupResult:
     """A TXT record's content."""
     external_target: str = ""
     """The external name that the last CNAME points to, whose records must be looked up to complete the answer."""
+
+
+NODATA: Final = LookupResult(LookupOutcome.NODATA)
+NXDOMAIN: Final = LookupResult(LookupOutcome.NXDOMAIN)
 
 
 @dataclass
@@ -60,6 +64,7 @@ class ClusterZone:
     def __init__(self, domain: str, namespace_exists: Callable[[str], bool] = lambda _: True) -> None:
         """Create an empty zone. Pod names resolve only in namespaces for which `namespace_exists` is true."""
         self.domain = names.normalize_name(domain)
+        self._server_name = f"{DNS_SERVICE}.{self.domain}"
         self._namespace_exists = namespace_exists
         self._entries: dict[str, _Entry] = {}
         self._owned: dict[str, tuple[Record, ...]] = {}
@@ -104,12 +109,12 @@ class ClusterZone:
                 return LookupResult(LookupOutcome.OUT_OF_ZONE)
             return self._choose(entry, kind)
         labels = name.removesuffix(self.domain).split(".")[:-1]
-        server = f"{DNS_SERVICE}.{self.domain}"
+        server = self._server_name
         match labels:
             case [] if kind == "NS":
                 return LookupResult(LookupOutcome.ANSWER, [Record(name, "NS", server)], self.address_records(server))
             case []:
-                return LookupResult(LookupOutcome.NODATA)
+                return NODATA
             case ["dns-version"] if kind == "TXT":
                 return LookupResult(LookupOutcome.ANSWER, text=DNS_SPEC_VERSION)
             case ["ns", "dns"]:
@@ -120,7 +125,7 @@ class ClusterZone:
         entry = self._entries.get(name)
         if entry is not None and (entry.records or len(labels) < 3):
             return self._choose(entry, kind)
-        return self._pod(name, kind)
+        return self._pod(name, labels, kind)
 
     def _look_up_port(self, name: str, srv_name: str, kind: str) -> LookupResult:
         """Answer a query of type `kind` for a Service's named port, whose SRV records are indexed under `srv_name`.
@@ -129,7 +134,7 @@ class ClusterZone:
         """
         entry = self._entries.get(srv_name)
         if entry is None:
-            return LookupResult(LookupOutcome.NXDOMAIN)
+            return NXDOMAIN
         found = self._choose(entry, "SRV")
         answer = _answer_as(name, kind, [*found.records, *found.additional])
         return replace(answer, additional=found.additional) if kind == "SRV" else answer
@@ -138,7 +143,7 @@ class ClusterZone:
         records = [record for record in entry.records if record.type == kind]
         if not records:
             aliases = [record for record in entry.records if record.type == "CNAME" and kind in ADDRESS_TYPES]
-            return self._follow_cnames(aliases, kind) if aliases else LookupResult(LookupOutcome.NODATA)
+            return self._follow_cnames(aliases, kind) if aliases else NODATA
         additional: dict[Record, None] = {}
         for record in records:
             if record.type == "SRV":
@@ -158,13 +163,9 @@ class ClusterZone:
             if alias is None:
                 found = self.lookup(target, kind)
                 records = [*chain, *found.records]
-                return (
-                    LookupResult(LookupOutcome.ANSWER, records, found.additional)
-                    if found.records
-                    else LookupResult(LookupOutcome.NODATA)
-                )
+                return LookupResult(LookupOutcome.ANSWER, records, found.additional) if found.records else NODATA
             if alias in chain or len(chain) == MAX_CNAME_DEPTH:
-                return LookupResult(LookupOutcome.NODATA)
+                return NODATA
             chain = [*chain, alias]
 
     def _alias(self, name: str) -> Record | None:
@@ -176,17 +177,16 @@ class ClusterZone:
         entry = self._entries.get(names.normalize_name(name))
         return [record for record in entry.records if record.type in ADDRESS_TYPES] if entry else []
 
-    def _pod(self, name: str, kind: str) -> LookupResult:
-        labels = name[: -len(self.domain) - 1].split(".")
+    def _pod(self, name: str, labels: list[str], kind: str) -> LookupResult:
         if labels[-1] != "pod" or not 2 <= len(labels) <= 5 or not self._namespace_exists(labels[-2]):
             if labels[-1] == "svc" and len(labels) == 2 and self._namespace_exists(labels[0]):
-                return LookupResult(LookupOutcome.NODATA)
-            return LookupResult(LookupOutcome.NXDOMAIN)
+                return NODATA
+            return NXDOMAIN
         if len(labels) == 2:
-            return LookupResult(LookupOutcome.NODATA)
+            return NODATA
         ip = names.label_to_ip(labels[-3])
         if not ip:
-            return LookupResult(LookupOutcome.NXDOMAIN)
+            return NXDOMAIN
         return _answer_as(name, kind, [address_record(name, ip)])
 
     def _add(self, record: Record) -> None:

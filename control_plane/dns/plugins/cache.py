@@ -60,6 +60,8 @@ class CachePlugin:
         self._prefetch_hits, self._gap_s, self._share = 0, 60.0, 0.1
         for option in item.options:
             self._apply_option(option)
+        success, denial = (store.disabled for store in self._stores.values())
+        self._never_cached = tuple(zone for zone in success if names.is_in_zones(zone, denial))
         self._env.metrics.cache_size_getters.append(self._sizes)
 
     def _apply_option(self, option: Directive) -> None:
@@ -98,9 +100,11 @@ class CachePlugin:
     async def __call__(self, exchange: QueryContext, question: wire.Question) -> bytes:
         if not names.is_in_zones(question.normalized_name, self._zones):
             return await self._next_handler(exchange, question)
-        effects, now_s = exchange.effects, self._env.host.clock.monotonic()
+        effects = exchange.effects
         effects.cache_requests += 1
-        key = _key(question)
+        if names.is_in_zones(question.normalized_name, self._never_cached):
+            return await self._next_handler(exchange, question)
+        key, now_s = _key(question), self._env.host.clock.monotonic()
         store = next((store for store in self._stores.values() if key in store.entries), None)
         if store is None or now_s >= (entry := store.entries[key]).stored_s + entry.ttl_s + self._stale_s:
             return await self._fetch(exchange, question)
@@ -147,7 +151,7 @@ class CachePlugin:
                 return data  # Keep the cached response, which is more useful than a failure.
             other.entries.pop(key, None)
         reply = None if names.is_in_zones(question.normalized_name, store.disabled) else wire.try_parse_message(data)
-        if reply is None or reply.questions != question.message.questions:
+        if reply is None or _fold_case(reply) != _fold_case(question.message):
             return data
         ttl_s = self._failure_s if is_failure else _ttl_s(reply, store)
         if not ttl_s:
@@ -167,6 +171,11 @@ def _key(question: wire.Question) -> _Key:
         question.wants_dnssec,
         bool(question.message.flags & FLAG_CD),
     )
+
+
+def _fold_case(message: Message) -> list[tuple[list[bytes], int, int]]:
+    """Return a message's questions in a form that ignores the case of their names."""
+    return [([label.lower() for label in name], kind, class_) for name, kind, class_ in message.questions]
 
 
 def _ttl_s(reply: Message, store: _Store) -> int:

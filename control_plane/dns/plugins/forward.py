@@ -132,7 +132,7 @@ class _Forward:
             if udp and reply is not None and "prefer_udp" in self._transport_options and wire.is_truncated(reply):
                 reply = await upstream.send_query(question.data, servers, udp=False, failover=self._failover)
             if own and (reply is None or wire.response_code(reply) in self._failover):
-                return await self._env.resolve_name(exchange, question, question.name.to_text())
+                return await self._env.resolve_name(exchange, question, wire.name_to_text(question.name))
             return reply
         finally:
             self._free_slots += 1

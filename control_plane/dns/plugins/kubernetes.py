@@ -7,10 +7,9 @@ from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.exchange import QueryContext
 from argosy.control_plane.dns.plugins.base import PluginSetup
-from argosy.control_plane.dns.zone import REVERSE_ZONES, LookupOutcome, LookupResult
+from argosy.control_plane.dns.zone import NODATA, NXDOMAIN, REVERSE_ZONES, LookupOutcome
 
 MAX_TTL_S: Final = 3600
-_UNKNOWN: Final = LookupResult(LookupOutcome.NXDOMAIN)
 
 
 class KubernetesPlugin:
@@ -53,9 +52,9 @@ class KubernetesPlugin:
             return wire.error_response(question, "REFUSED")
         found = env.zone.lookup(name, question.type)
         if found.outcome is LookupOutcome.OUT_OF_ZONE or (not self._has_pods and names.is_in_zones(name, self._pods)):
-            found = _UNKNOWN
+            found = NXDOMAIN
         if question.type == "SOA" and env.zone.is_in_domain(name):
-            found = LookupResult(LookupOutcome.NODATA)  # CoreDNS does not check that the name exists.
+            found = NODATA  # CoreDNS does not check that the name exists.
         if found.outcome is LookupOutcome.NXDOMAIN and names.is_in_zones(name, self._fallthrough):
             return await self._next_handler(exchange, question)
         choose = partial(exchange.effects.choose, env.host.rng)

@@ -170,8 +170,8 @@ def _answer_options(item: Directive, words: Sequence[str]) -> tuple[bool, list[R
 
 def _rename_owners(rename: NameRewriter, reply: Message) -> None:
     for record in reply.records():
-        if name := rename(record.name.to_text().lower()):
-            record.name = dns.name.from_text(name)
+        if name := rename(wire.name_to_text(record.name).lower()):
+            record.name = dns.name.from_text(name).labels
 
 
 def _rename_values(rename: NameRewriter, reply: Message) -> None:

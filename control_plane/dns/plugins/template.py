@@ -138,5 +138,5 @@ def _parse_records(text: str) -> list[ResourceRecord]:
             else:
                 ttl_s = dns.ttl.from_text(word)
         data = dns.rdata.from_text(class_, word, tokens, dns.name.root, relativize=False)
-        records.append(ResourceRecord(name, data.rdtype, ttl_s, data, class_))
+        records.append(ResourceRecord(name.labels, data.rdtype, ttl_s, data, class_))
     return records

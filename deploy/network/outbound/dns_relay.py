@@ -11,6 +11,7 @@ import socket
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Final
 
+from dns.name import Name
 from dns.rdatatype import RdataType
 
 from argosy._base.tasks import background
@@ -100,7 +101,7 @@ class DnsRelay:
         except PARSE_ERRORS:
             return
         if addresses:
-            await self._on_answer([each.to_text(omit_final_dot=True).lower() for each in names], addresses)
+            await self._on_answer([Name(each).to_text(omit_final_dot=True).lower() for each in names], addresses)
 
 
 async def _read_framed(reader: asyncio.StreamReader) -> bytes:
