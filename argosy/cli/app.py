@@ -21,7 +21,7 @@ import typer
 from argosy._base import well_known
 from argosy._base.errors import UserError
 from argosy._base.terminal import sanitize_text
-from argosy.cli import ctrl_c
+from argosy.cli import ctrl_c, plain_values
 from argosy.cli.help_layout import ALIASES, GroupedCommands
 from argosy.cli.options import format_error, program_name, version_line
 
@@ -178,7 +178,7 @@ def run() -> None:
     program = "argosy" if os.path.basename(sys.argv[0]) == "__main__.py" else None
     warnings.showwarning = _WarningPrinter()
     try:
-        with _prestart(sys.argv[1:]):
+        with _prestart(sys.argv[1:]), plain_values.skipping_validation():
             build_app(commands_to_load(sys.argv[1:]))(prog_name=program)
     except ModuleNotFoundError as error:
         from argosy._base import optional_dependencies

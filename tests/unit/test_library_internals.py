@@ -43,10 +43,11 @@ INTERNALS = {
         "aiokafka.protocol.offset:OffsetRequest",
     ),
     "pysyncobj": ("pysyncobj.syncobj:_COMMAND_TYPE", "pysyncobj.syncobj:_RAFT_STATE"),
-    "dnspython": ("dns.wire:Parser.get_name", "dns.wire:Parser.restrict_to", "dns.tokenizer:Tokenizer.as_name"),
+    "dnspython": ("dns.tokenizer:Tokenizer.as_name",),
     "typer": (
         *(f"typer.core:TyperGroup.{name}" for name in ("invoke", "resolve_command", "format_commands")),
         "typer.core:TyperCommand.format_options",
+        "typer.core:TyperOption.get_runtime_param",
         "typer.main:get_command",
     ),
     "lightkube-models": (),  # Its source is read as text; test_definitions.py checks that.
