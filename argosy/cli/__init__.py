@@ -13,10 +13,18 @@ def main() -> None:
     import gc
 
     # A command spends most of its time importing modules, which creates no garbage worth collecting, even at exit.
-    gc.set_threshold(NEW_OBJECTS)
-    try:
-        from argosy.cli.app import run
+    def skip_first_collection(*_: object) -> None:
+        gc.callbacks.remove(skip_first_collection)
+        gc.freeze()
 
-        run()
+    gc.set_threshold(NEW_OBJECTS)
+    gc.callbacks.append(skip_first_collection)
+    try:
+        from argosy._base.dataclass_cache import cached_methods
+
+        with cached_methods():
+            from argosy.cli.app import run
+
+            run()
     finally:
         gc.freeze()

@@ -32,6 +32,7 @@ from contextlib import ExitStack, suppress
 from typing import Final, NoReturn
 
 from argosy._base import syscalls
+from argosy._base.dataclass_cache import cached_methods
 from argosy._base.descriptors import wait_readable
 from argosy._base.processes import read_start_ticks
 from argosy._servers.daemon import fork as forked
@@ -204,7 +205,7 @@ def _redirect_output(log: str, output: int) -> None:
 @functools.cache
 def _load(module: str) -> str:
     """Import a module, or the package's `__main__` if it has one, and return the imported name."""
-    with hide_system_ca_certs():
+    with hide_system_ca_certs(), cached_methods():
         is_package = hasattr(importlib.import_module(module), "__path__")
         name = f"{module}.__main__" if is_package and importlib.util.find_spec(f"{module}.__main__") else module
         importlib.import_module(name)

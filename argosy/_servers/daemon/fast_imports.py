@@ -5,6 +5,8 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from argosy._base.dataclass_cache import cached_methods
+
 
 @contextmanager
 def hide_system_ca_certs() -> Iterator[None]:
@@ -28,7 +30,7 @@ def fast_imports() -> Iterator[None]:
     """Speed up the imports in the block. The garbage collector is off, because imports leave no cyclic garbage."""
     gc.disable()
     try:
-        with hide_system_ca_certs():
+        with hide_system_ca_certs(), cached_methods():
             yield
     finally:
         gc.freeze()
