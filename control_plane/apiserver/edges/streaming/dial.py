@@ -14,6 +14,7 @@ from argosy._base.ip_families import canonical_host
 from argosy._kube.objects import errors as status
 from argosy._kube.objects.certificate_requests import NODE_USER_PREFIX, node_user_name
 from argosy._kube.objects.types import JsonObject
+from argosy._wire.http_pool import PooledHttpClient
 from argosy._wire.renewed_tls import ReloadingTlsContext
 from argosy._wire.streaming import http1
 from argosy._wire.streaming.http1 import HeaderList, HttpFailure, Response, Target
@@ -49,10 +50,19 @@ class KubeletDialer:
         """
         return Target(host, port, self.tls_context, build_certificate_verifier(node, host))
 
-    async def send(self, node: JsonObject, method: str, path: str, headers: HeaderList = ()) -> Response:
-        """Send one request to a node's kubelet. Raises ApiError 500 if it cannot be reached."""
+    async def send(
+        self, node: JsonObject, method: str, path: str, headers: HeaderList = (), pool: PooledHttpClient | None = None
+    ) -> Response:
+        """Send one request to a node's kubelet. Raises ApiError 500 if it cannot be reached.
+
+        With a `pool`, the connection is reused. That suits short responses, which cost less than a TLS handshake.
+        """
         try:
-            return await http1.send(self.dial_target(node, *kubelet_address(node)), method, path, headers)
+            target = self.dial_target(node, *kubelet_address(node))
+            if pool is None:
+                return await http1.send(target, method, path, headers)
+            # A kept connection to a lost node fails as soon as a new one would.
+            return await pool.open(target, method, path, headers, header_timeout_s=http1.CONNECT_TIMEOUT_S)
         except HttpFailure as error:
             raise status.internal(f"error dialing backend: {error}") from None
 

@@ -10,6 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from argosy._kube.objects import errors as status
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.types import JsonObject
+from argosy._wire.http_pool import PooledHttpClient
 from argosy._wire.streaming import remotecommand
 from argosy._wire.streaming.exec_session import ExecSession, open_exec_streams, spdy_headers
 from argosy._wire.streaming.http1 import HeaderList, HttpFailure, Response
@@ -40,10 +41,15 @@ def _cause(text: str) -> JsonObject:
 
 
 async def get_from_kubelet(
-    dialer: KubeletDialer, node: JsonObject, pod: JsonObject, path: str, subresource: str
+    dialer: KubeletDialer,
+    node: JsonObject,
+    pod: JsonObject,
+    path: str,
+    subresource: str,
+    pool: PooledHttpClient | None = None,
 ) -> Response:
     """Send a GET to the kubelet and return the response, which the caller must close. Raises ApiError unless 200."""
-    response = await dialer.send(node, "GET", path)
+    response = await dialer.send(node, "GET", path, pool=pool)
     if response.status != 200:
         text = await response.error_text()
         response.close()

@@ -21,7 +21,8 @@ async def serve_pod_facts(
     request: web.BaseRequest, pod: JsonObject, node: JsonObject, dialer: KubeletDialer, parts: ServerComponents
 ) -> web.Response:
     """Respond to a request that is authorized to read the pod's logs. Raises ApiError if its kubelet fails."""
-    response = await kubelet_client.get_from_kubelet(dialer, node, pod, pods.kubelet_path(FACTS_PATH, pod), "log")
+    path = pods.kubelet_path(FACTS_PATH, pod)
+    response = await kubelet_client.get_from_kubelet(dialer, node, pod, path, "log", parts.http)
     try:
         # The kubelet may be of another release, so its fields pass through unread.
         facts = msgspec.json.decode(await response.read(MAX_FACTS_BYTES), type=dict[str, object])
