@@ -142,7 +142,7 @@ class LocalCluster:
             inner = {item["name"]: item["pid"] for item in read_service_statuses(f"/proc/{init_pid}/root")}
             pid = map_to_host_pids(init_pid).get(inner.get(found.name.partition("/")[2], 0), 0)
         else:
-            pid = children.read_recorded_children(self.layout.children_file).get(found.name, 0)
+            pid = children.read_recorded_children(self.layout.children_file, found.name).get(found.name, 0)
         ticks = read_start_ticks(pid) if pid else 0
         if not ticks:
             raise FaultError(f"{found.name} is not running")

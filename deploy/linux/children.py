@@ -87,12 +87,16 @@ def is_stopped(pid: int) -> bool:
     return read_stat(pid).state == "T"
 
 
-def read_recorded_children(path: str) -> dict[str, int]:
-    """Return the PID of each process in a supervisor's list of children that is still running, by name."""
+def read_recorded_children(path: str, only: str | None = None) -> dict[str, int]:
+    """Return the PID of each process in a supervisor's list of children that is still running, by name.
+
+    With `only`, no other process is looked at.
+    """
     try:
         with open(path, encoding="utf-8") as file:
             read = json.load(file)
-        return {name: int(item["pid"]) for name, item in read.items() if is_still_running(item["pid"], item["ticks"])}
+        wanted = ((name, item) for name, item in read.items() if only in (None, name))
+        return {name: int(item["pid"]) for name, item in wanted if is_still_running(item["pid"], item["ticks"])}
     except OSError, ValueError, KeyError, TypeError, AttributeError:
         return {}
 

@@ -177,20 +177,29 @@ class PodNetworkObserver(NetworkObserver):
     def _resume(self, watched: _WatchedPod) -> None:
         assert watched.capture is not None
         watched.resumption = None
-        asyncio.get_running_loop().add_reader(watched.capture.fileno(), self._take_turn, watched)
+        asyncio.get_running_loop().add_reader(watched.capture.fileno(), self._pause, watched)
+
+    def _pause(self, watched: _WatchedPod) -> None:
+        assert watched.capture is not None
+        asyncio.get_running_loop().remove_reader(watched.capture.fileno())
+        self._take_turn(watched)
 
     def _take_turn(self, watched: _WatchedPod) -> None:
-        """Read a capture that has packets, and then leave it alone for as long as the node's budget requires."""
-        assert watched.capture is not None
+        """Read a capture, and then leave it alone for as long as the node's budget requires.
+
+        The event loop watches it again only once a turn finds it empty, because that costs more than the packets.
+        """
         loop = asyncio.get_running_loop()
-        loop.remove_reader(watched.capture.fileno())
         count, drops = self._read(watched)
+        if not count:
+            self._resume(watched)
+            return
         self._next_read_s = max(self._next_read_s, loop.time()) + count / PACKETS_PER_S
         # A flood's facts are only a sample anyway, so it is read seldom. The gap shrinks again at any rate below the
         # budget, because fewer packets are then dropped in it.
         flood_gap_s = min(MAX_FLOOD_GAP_S, drops / PACKETS_PER_S)
         delay_s = max(MIN_READ_GAP_S, flood_gap_s, self._next_read_s - loop.time())
-        watched.resumption = loop.call_later(delay_s, self._resume, watched)
+        watched.resumption = loop.call_later(delay_s, self._take_turn, watched)
 
     def _read(self, watched: _WatchedPod) -> tuple[int, int]:
         """Pass a capture's queued packets to its tracker, and return their number and that of the dropped ones."""
