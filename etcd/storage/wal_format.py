@@ -6,7 +6,6 @@ advance so that an append changes no file metadata; space that is only reserved 
 So no crash shortens a segment, and one whose records reach its end too early has lost some.
 """
 
-import contextlib
 import struct
 import zlib
 from collections.abc import Sequence
@@ -24,6 +23,7 @@ SEGMENT_HEAD = struct.Struct("<8sQQI")
 SEGMENT_MAGIC = b"ARGWAL01"
 ENTRY, TRUNCATE, CLEAR = 1, 2, 3
 _TAIL_BYTES = 512
+_JOINED_BYTES = 4096
 
 
 class WalCorrupt(Exception):
@@ -61,13 +61,22 @@ class Segment:
 
         Only its size and last bytes are compared, unless `is_thorough`. Raises OSError if the result is unknown.
         """
-        with contextlib.suppress(*PATH_ERRORS), contextlib.closing(disk.open(self.path)) as file:
-            if is_thorough and zlib.crc32(file.pread(self.end, 0)) != self.checksum:
-                return False
-            tails = {self.end: self.tail, self.end + len(appended): appended[-_TAIL_BYTES:] or self.tail}
-            is_current = all(file.pread(len(tail), end - len(tail)) == tail for end, tail in tails.items())
-            return is_current and file.size() == self.capacity
-        return False
+        # Every acknowledgement waits for this, so it uses no context managers, and one read for a small group.
+        try:
+            file = disk.open(self.path)
+            try:
+                if is_thorough and zlib.crc32(file.pread(self.end, 0)) != self.checksum:
+                    return False
+                start = self.tail + appended[:_JOINED_BYTES]
+                if file.pread(len(start), self.end - len(self.tail)) != start:
+                    return False
+                last = appended[-_TAIL_BYTES:] if len(appended) > _JOINED_BYTES else b""
+                is_current = not last or file.pread(len(last), self.end + len(appended) - len(last)) == last
+                return is_current and file.size() == self.capacity
+            finally:
+                file.close()
+        except PATH_ERRORS:
+            return False
 
     def location_of(self, offset: int) -> int:
         """Return one integer that combines this segment file's number with the byte `offset` of a record in it.
