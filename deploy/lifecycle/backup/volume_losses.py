@@ -18,7 +18,7 @@ from argosy._kube.objects.types import JsonObject
 from argosy._kube.scheduling import lost_volumes, volume_binding
 from argosy._kube.scheduling.lost_volumes import Fate, LocalData, Rule
 from argosy._sdk.client import Client
-from argosy.deploy.lifecycle import bring_up, cluster_nodes, node_commands
+from argosy.deploy.lifecycle import bring_up, cluster_nodes
 from argosy.deploy.nodes import disks
 from argosy.deploy.nodes.disk_ownership import IMAGE_SUFFIX
 from argosy.deploy.nodes.node import KUBELET_ROOT_DIR
@@ -123,6 +123,8 @@ def accept_losses(layout: Layout, config: ClusterConfig, paths: Sequence[str]) -
     A volume's path is that of its node's directory, followed by its path in the node. A shared volume also has its
     path on the host. Nothing is deleted. Raises ApiError, NodeError, OSError or ValueError.
     """
+    from argosy.deploy.lifecycle import node_commands  # A backup imports this module, and does not need that one.
+
     for node, item in find_lost(layout, config, read_volumes(layout, config)):
         places = [layout.node_dir(node) + item.data.path]
         if storage.is_shared_local_path(item.owner):

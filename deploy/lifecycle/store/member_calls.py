@@ -9,7 +9,6 @@ from google.protobuf.message import Message
 from argosy._base.pb import etcd_pb2 as pb
 from argosy._wire.http2.network import Http2Network
 from argosy._wire.rpc import RpcError, Tls
-from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
@@ -40,6 +39,8 @@ def member_addresses(layout: Layout, config: ClusterConfig, topology: Topology) 
     For an external etcd, each member's address also serves as its name.
     """
     if config.endpoint is not None:
+        from argosy.deploy.lifecycle.store import control_planes
+
         return {
             item.member: item.client_address
             for item in control_planes.load_cached_planes(layout, config)

@@ -1,4 +1,6 @@
-"""Times backups, restores and templates beside `tar` and `cp -a` of the volume, on a default cluster with an image.
+"""Times backups, restores and templates beside `tar` and `cp -a`, on a default cluster with a volume and an image.
+
+The plain tools copy the same bytes: the files that the backup or the template's own archive holds.
 
 Argosy's copies are on disk when its commands return, so each plain tool is also shown with a `sync` after it.
 A row that says "less" subtracts the same round's `stop` or `start` of the full cluster.
@@ -14,6 +16,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from argosy._base.well_known import TEMPLATES_DIR
 from argosy.deploy.images import oci
 from argosy.deploy.lifecycle.templates import directory
 from argosy.testing import Cluster, run
@@ -71,29 +74,30 @@ def measure(bench: Bench) -> Iterator[Table]:
         with _cluster(bench.name) as original:
             _up(original)
             original.load_image(image)
-            rounds = _Rounds(original, _fill_volume(original, contents), bench.folder / "copies")
+            _fill_volume(original, contents)
+            rounds = _Rounds(original, bench.folder / "copies")
             for _ in range(ROUNDS):
                 rounds.run_one()
         table = rounds.timings.table(f"copies of a cluster with {contents.title} in a volume")
         table.notes.append(f"Backups and exports also hold an image of {image.stat().st_size >> 20} MiB.")
-        table.notes.append("The aim is a ratio of 0.67 for copies, beyond the stop and start, and of 1 for `start`.")
+        table.notes.append("The aim is a ratio of 0.7 for copies, beyond the stop and start, and of 1 for `start`.")
         yield table
 
 
 class _Rounds:
     """Runs the commands in turn with the plain tools that they are compared with."""
 
-    def __init__(self, original: Cluster, volume: Path, scratch: Path) -> None:
+    def __init__(self, original: Cluster, scratch: Path) -> None:
         self.timings = Timings()
-        self._original, self._volume, self._scratch = original, volume, scratch
+        self._original, self._scratch = original, scratch
         self._template, self._other = original.name, f"{original.name}-copy"
 
     def run_one(self) -> None:
         self._scratch.mkdir()
         try:
-            tar = self._time_tool("tar", "-cf", self._scratch / "volume.tar", "-C", self._volume, ".")
-            self._compare("backup", _time(self._original, "backup", self._scratch / "backup"), "tar", tar)
-            copy = self._time_tool("cp", "-a", self._volume, self._scratch / "volume")
+            backup_s = _time(self._original, "backup", self._scratch / "backup")
+            tar, copy = self._time_plain_copies(self._scratch / "backup")
+            self._compare("backup", backup_s, "tar", tar)
             with _cluster(self._other) as restored:
                 self.timings.add("restore", restore_s := _time(restored, "restore", self._scratch / "backup"))
                 self.timings.add("stop", stop_s := _time(restored, "stop"))
@@ -104,6 +108,7 @@ class _Rounds:
                 self.timings.add("up --template", copy_s := _up(copied, "--template", self._template))
                 self.timings.add("down", _time(copied, "down"))
             self._compare("restore, less start", restore_s - start_s, "cp -a", copy)
+            tar, copy = self._time_plain_copies(Path(TEMPLATES_DIR, self._template, directory.BACKUP_FILE))
             self._compare("template save, less stop", save_s - stop_s, "tar", tar)
             self._compare("up --template, less start", copy_s - start_s, "cp -a", copy)
             self._time_transfer()
@@ -111,6 +116,15 @@ class _Rounds:
             shutil.rmtree(self._scratch)
             if self._template in directory.list_names():
                 directory.remove_template(self._template)
+
+    def _time_plain_copies(self, archive: Path) -> tuple[tuple[float, float], tuple[float, float]]:
+        """Unpack an archive, and return the times of `tar` and of `cp -a` for its files."""
+        (files := self._scratch / "plain" / "files").mkdir(parents=True)
+        run(["tar", "-xf", str(archive), "-C", str(files)], timeout_s=TIMEOUT_S)
+        tar = self._time_tool("tar", "-cf", files.with_name("files.tar"), "-C", files, ".")
+        copy = self._time_tool("cp", "-a", files, files.with_name("copy"))
+        shutil.rmtree(files.parent)
+        return tar, copy
 
     def _time_start(self) -> float:
         with _cluster(self._other) as new:
@@ -177,8 +191,8 @@ def _build_image() -> bytes:
     return oci.build_archive([oci.Image(["docker.io/library/copies:1"], [layer.to_tar()], {})])
 
 
-def _fill_volume(cluster: Cluster, contents: Contents) -> Path:
-    """Start a pod with a volume, write the files into that, and return its directory on the host."""
+def _fill_volume(cluster: Cluster, contents: Contents) -> None:
+    """Start a pod with a volume, and write the files into that."""
     cluster.apply(CLAIM, POD)
     cluster.wait("pod/owner", "condition=Ready")
     (volume,) = cluster.state.glob("nodes/*/var/lib/local-path/pvc-*")
@@ -186,4 +200,3 @@ def _fill_volume(cluster: Cluster, contents: Contents) -> Path:
     for number in range(contents.files):
         (parent := volume / str(number // FILES_PER_DIRECTORY)).mkdir(exist_ok=True)
         (parent / f"file-{number}").write_bytes(rng.randbytes(rng.randint(contents.min_bytes, contents.max_bytes)))
-    return volume
