@@ -13,6 +13,6 @@ ROLLBACK_EVENTS: Final = frozenset(("pre-rollback", "post-rollback"))
 def list_hook_events(obj: JsonObject) -> set[str]:
     """Return the events of a hook, such as `post-install`. No API server need have validated the object."""
     match obj:
-        case {"metadata": {"annotations": {**annotations}}} if isinstance(annotations.get(ANNOTATION), str):
-            return {each.strip().lower() for each in annotations[ANNOTATION].split(",")} - {""}
+        case {"metadata": {"annotations": {**annotations}}} if isinstance(text := annotations.get(ANNOTATION), str):
+            return {each.strip().lower() for each in text.split(",")} - {""}
     return set()

@@ -46,9 +46,10 @@ def test_a_production_chart_is_installed_patched_and_logged_into(tmp_path: Path)
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("program", helm.VERSIONS)
-def test_an_unusual_chart_that_helm_installs_is_checked(tmp_path: Path, program: str) -> None:
-    words = "--request=GET service/web/index.html", "--only=pod-kill", "--jobs=1"
+@pytest.mark.parametrize(("program", "wave"), [("helm", 0), ("helm", -1), ("helm3", 0)])
+def test_an_unusual_chart_that_helm_installs_is_checked(tmp_path: Path, program: str, wave: int) -> None:
+    """With a wave of Argo CD, the check applies the objects before Helm does."""
+    words = f"--set=wave={wave}", "--request=GET service/web/index.html", "--only=pod-kill", "--jobs=1"
     done = check(tmp_path, "-f", "unusual", *words, program=program)
     assert done.returncode == 0, done.stderr + done.stdout
     (stand_in,) = json.loads(done.stdout)["stand_ins"]

@@ -73,13 +73,13 @@ def plan_waves(manifests: Sequence[Manifest]) -> list[list[Manifest]]:
     ]
 
 
-async def sync(client: Client, manifests: Sequence[Manifest], namespace: str) -> None:
+async def sync(client: Client, manifests: Sequence[Manifest], namespace: str, field_manager: str = "") -> None:
     """Apply each wave once the earlier ones are healthy. Raises UserError or ApiError."""
     applier, waves = Applier(client, namespace), plan_waves(manifests)
     for wave in waves:
         hooks = [each for each in wave if is_hook(each.obj)]
         await applier.delete(hooks)  # A Job's template cannot be changed, and a hook runs in each sync.
-        applied = await applier.apply(wave, force=True)
+        applied = await applier.apply(wave, field_manager=field_manager, force=True)
         awaited = [each for each in applied if is_hook(each) or wave is not waves[-1]]
         try:
             async with asyncio.timeout(WAVE_TIMEOUT_S):

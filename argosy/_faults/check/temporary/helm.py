@@ -29,6 +29,8 @@ MIN_VERSION: Final = (3, 9)
 LOOKUP_VERSION: Final = (3, 13)
 """The first whose dry runs may look into a cluster."""
 MAX_RELEASE_LENGTH: Final = 53
+FIELD_MANAGER: Final = "helm"
+"""What the check applies ahead of Helm needs this name. Otherwise, Helm 4 takes defaulted fields for conflicts."""
 _READS_CLUSTER: Final = re.compile(rb"lookup|\.Capabilities")
 _ASKS_CLUSTER: Final = re.compile(rb"\blookup\s|\.APIVersions\b")
 _KIND: Final = re.compile(rb"(?<!\w)kind\"?: *[\"']?(\w+)")

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from argosy._base.errors import UserError, describe_error
 from argosy._faults.check.temporary import argo, patching
-from argosy._faults.check.temporary.helm import Helm
+from argosy._faults.check.temporary.helm import FIELD_MANAGER, Helm
 from argosy._kube.objects import meta
 from argosy._kube.objects.errors import ApiError
 from argosy._kube.objects.merge_patch import apply_merge_patch
@@ -44,7 +44,7 @@ def _read_release(release: JsonObject) -> list[Manifest]:
 
 async def _sync(manifests: Sequence[Manifest], namespace: str) -> None:
     async with Client.from_kubeconfig() as client:
-        await argo.sync(client, manifests, namespace)
+        await argo.sync(client, manifests, namespace, FIELD_MANAGER)
 
 
 def main(program: str, directory: str, settings: str, *words: str) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy._base.host import real_host
+from argosy._faults.check.temporary.helm import FIELD_MANAGER
 from argosy._faults.check.temporary.sources import Part
 from argosy._faults.check.temporary.stand_ins import addons, kinds, routes
 from argosy._faults.check.temporary.stand_ins.catalog import list_stand_ins
@@ -57,8 +58,7 @@ class Provider:
         """Create a chart's CRDs as Helm is about to, because its templates may ask the cluster for them."""
         own = (each for each in part.crds if each.kind == kinds.CRD)
         absent = [each for each in own if not await self._find(each.obj)]
-        # Helm 4 applies them again, which under another manager's name could be a conflict.
-        await Applier(self._client).apply(absent, field_manager="helm")
+        await Applier(self._client).apply(absent, field_manager=FIELD_MANAGER)
 
     async def provide(self, part: Part, inventory: Inventory) -> None:
         """Create what a part needs before it is installed."""

@@ -4,7 +4,7 @@
 ---
 apiVersion: example.com/v1
 kind: Widget
-metadata: {name: one}
+metadata: {name: one, annotations: {argocd.argoproj.io/sync-wave: "{{ .Values.wave | default 0 }}"}}
 ---
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -51,6 +51,7 @@ spec:
       containers:
         - name: web
           image: busybox:1.35
+          env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
           command: [sh, -c, "mkdir /www; echo hi >/www/index.html; trap 'exit 0' TERM; httpd -f -p 8080 -h /www & wait"]
           readinessProbe: {httpGet: {path: /, port: 8080}, periodSeconds: 1, timeoutSeconds: 5}
           lifecycle: {preStop: {sleep: {seconds: 5}}}
