@@ -120,7 +120,7 @@ async def hold_outage(
         kinds = ("liveness", "readiness") if is_optional else ("liveness",)
         await _await_probes(bench, evidence, pods, max(least_s, choose_length_s(bench, evidence, usual_s)), kinds)
         await bench.read_facts(evidence)
-        if evidence.outage.hinders_calls:
+        if evidence.outage.hinders_calls and not evidence.outage.hits_some:  # A few successes could be luck then.
             await try_unready_pods(bench, evidence)
         evidence.healed_s = bench.now()
     if then:
