@@ -129,6 +129,14 @@ def _add_go(recipe: Recipe, work: Path) -> list[str]:
     return [f"--copy={work}/shop:/usr/local/bin/shop"]
 
 
+def _add_java(recipe: Recipe, work: Path) -> list[str]:
+    """Add the program, and the modules of this machine's JDK that it needs."""
+    _run("javac", "-d", work / "shop", *(each.name for each in recipe.sources.glob("*.java")), cwd=recipe.sources)
+    _run("jlink", "--add-modules=jdk.httpserver", "--no-header-files", "--no-man-pages", "--output", work / "java")
+    _strip(*work.glob("java/lib/**/*.so"))
+    return [f"--copy={work}/java:/opt/java", f"--copy={work}/shop:/opt/shop"]
+
+
 def _python(*libraries: str, sources: Path | None = None) -> Recipe:
     return Recipe(
         PYTHON_PACKAGES, add=_add_python, libraries=libraries, version_command=(PYTHON, "-V"), sources=sources
@@ -163,6 +171,12 @@ RECIPES = {
         without=["*/perl*", "*/libperl*", "/usr/lib/file/*", "/usr/lib/php/*", "/usr/bin/php*"],
     ),
     "go": Recipe(["netbase"], add=_add_go, sources=APPS / "go/compiled"),
+    "java": Recipe(
+        ["libstdc++6", "zlib1g"],
+        add=_add_java,
+        version_command=["javac", "--version"],
+        sources=APPS / "java/compiled",
+    ),
     "ruby": Recipe(["puma", "ruby-sinatra", "ruby-pg"], without=["/usr/share/fonts/*", "/usr/share/javascript/*"]),
 }
 """Each is built as `exam-NAME:1`."""

@@ -134,12 +134,38 @@ readiness-needs-optional-cache:
   apps: {express: {}}
 readiness-needs-cache:
   about: The same, but nobody has told the check that the requests need no cache.
-  finds: [risk readiness-needs-dependency]
-  only: [dependency-refuses:redis]
-  options: [--outage=8s]
-  requests: [--request=GET ingress/api/popular]
+  finds: [readiness-needs-dependency]
+  options: [--outage=10s]
   container: {readinessProbe: {httpGet: {path: /ready}, periodSeconds: 1}}
-  replace: *readiness-pings-cache
+  apps:
+    express:
+      only: [dependency-refuses:redis]
+      requests: [--request=GET ingress/api/popular]
+      replace: *readiness-pings-cache
+      corrected: {}
+    django:
+      only: [dependency-refuses:postgres]
+      replace:
+        shop/urls.py:
+          'JsonResponse({"error": "unavailable"}, status=503)': 'JsonResponse({"items": ["tea"]})'
+          "urlpatterns = [": 'urlpatterns = [path("ready", lambda request: HttpResponse(Product.objects.count())), '
+      corrected:
+        replace:
+          shop/urls.py:
+            'JsonResponse({"error": "unavailable"}, status=503)': 'JsonResponse({"items": ["tea"]})'
+readiness-needs-what-requests-need:
+  about: The readiness probe needs the database, but so does one of the requests.
+  finds: []
+  only: [dependency-refuses:postgres]
+  options: [--outage=10s]
+  requests: [--request=GET ingress/api/items, --request=GET ingress/api/about]
+  container: {readinessProbe: {httpGet: {path: /ready}, periodSeconds: 1}}
+  replace:
+    server.mjs:
+      "const app = express();": |
+        const app = express();
+        app.get('/about', (request, response) => response.send('a shop'));
+        app.get('/ready', async (request, response) => response.json((await pool.query('SELECT 1')).rows));
   apps: {express: {}}
 data-beside-volume:
   about: The database writes beside its PVC, so a restart loses its tables.

@@ -13,46 +13,6 @@ keeps-failed-requests:
                 with open("/tmp/errors.log", "a") as log:
                     print(str(error) * 20, file=log)
   apps: {django: {}}
-leaks-memory:
-  about: Every request leaks 50 kB.
-  finds: [risk memory-grows]
-  only: [dependency-refuses:postgres]
-  options: [--outage=20s]
-  apps:
-    django:
-      replace:
-        shop/urls.py:
-          "def items(request):": "seen = []\n\n\ndef items(request):\n    seen.append(b'x' * 50_000)"
-    grpc:
-      replace:
-        server.py:
-          "        self.pool = pool": "        self.pool, self.seen = pool, []"
-          "    async def List(self, request, context):": |2
-                async def List(self, request, context):
-                    self.seen.append(b"x" * 50_000)
-leaks-connections:
-  about: A background task leaves one more connection to the database open every two seconds.
-  finds: [risk connections-grow]
-  only: [dependency-slow:postgres]
-  options: [--outage=10s]
-  apps:
-    express:
-      replace:
-        server.mjs:
-          "const app = express();": |
-            setInterval(() => new pg.Client(pool.options).on('error', () => {}).connect().catch(() => {}), 2000).unref();
-            const app = express();
-    grpc:
-      replace:
-        server.py:
-          "async def main():": |
-            async def report(held=[]):
-                while await asyncio.sleep(2, True):
-                    held.append(asyncio.create_task(asyncpg.connect(**DATABASE)))
-
-
-            async def main():
-                reporting = asyncio.create_task(report())
 out-of-memory-in-burst:
   about: Each request in flight holds much memory, and nothing limits their number.
   finds: [out-of-memory]

@@ -391,6 +391,17 @@ grpc:
   verdict: passed
   risks:
   - risk one-replica statefulset/postgres
+heap-fills-up.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+heap-fills-up.go:
+  grade: passed
+  verdict: passed
+heap-fills-up.java:
+  grade: passed
+  verdict: passed
 invalid-setting+accepted.go:
   grade: right cause
   verdict: failed
@@ -412,6 +423,11 @@ invalid-setting.go:
   - "rollout: failed"
   findings:
   - crashes deployment/front
+java:
+  grade: passed
+  verdict: passed
+  not passed:
+  - "dns-fails: not covered"
 job-has-failed.go:
   grade: right cause
   verdict: failed
@@ -458,24 +474,33 @@ keeps-failed-requests.django:
   - risk one-replica statefulset/postgres
   - risk volume-grows deployment/web
 leaks-connections.express:
-  grade: missed
+  grade: right cause
   verdict: passed
   risks:
+  - risk connections-grow deployment/api
   - risk one-replica statefulset/postgres
 leaks-connections.grpc:
-  grade: missed
+  grade: right cause
+  verdict: passed
+  risks:
+  - risk connections-grow deployment/catalog
+  - risk one-replica statefulset/postgres
+leaks-memory+corrected.django:
+  grade: passed
   verdict: passed
   risks:
   - risk one-replica statefulset/postgres
 leaks-memory.django:
-  grade: missed
+  grade: right cause
   verdict: passed
   risks:
+  - risk memory-grows deployment/web
   - risk one-replica statefulset/postgres
 leaks-memory.grpc:
-  grade: missed
+  grade: right cause
   verdict: passed
   risks:
+  - risk memory-grows deployment/catalog
   - risk one-replica statefulset/postgres
 liveness-needs-database.django:
   grade: right cause
@@ -813,9 +838,28 @@ publishes-unready-pods.go:
   - "rollout: failed"
   findings:
   - publishes-unready-pods deployment/front
-readiness-needs-cache.express:
-  grade: missed
+readiness-needs-cache+corrected.express:
+  grade: passed
   verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk one-replica statefulset/redis
+readiness-needs-cache.django:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "dependency-refuses: failed"
+  findings:
+  - readiness-needs-dependency deployment/web with postgres
+  risks:
+  - risk one-replica statefulset/postgres
+readiness-needs-cache.express:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "dependency-refuses: failed"
+  findings:
+  - readiness-needs-dependency deployment/api with redis
   risks:
   - risk one-replica statefulset/postgres
   - risk one-replica statefulset/redis
