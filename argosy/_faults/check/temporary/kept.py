@@ -94,7 +94,8 @@ async def renew(cluster: TemporaryCluster, kept: Kept, fixed: Mapping[str, str])
             raise Unfit("it is not running")
         if _digest_config(kept.name) != kept.config:
             raise Unfit("its configuration has changed")
-        if inject.list_active_faults(layout) or await asyncio.to_thread(objects.list):
+        injected = await asyncio.to_thread(objects.list)
+        if injected or inject.list_active_faults(layout):
             raise Unfit("it has a fault")
         cluster.progress.say(f"Reusing the cluster {kept.name}, and removing the earlier installation with its data")
         async with objects.connect() as client:
