@@ -26,6 +26,7 @@ REVIEWED = {
     "argosy/_sdk/blocking/loop_thread.py:_discard": "nobody is left to hear that a discarded client did not close",
     "argosy/_sdk/jobs/shared_watch.py:__init__": "the task passes every failure to its listeners",
     "argosy/_sdk/pod_logs/group.py:_spawn": "`raise_failure` and `drain` raise the task's failure",
+    "argosy/_faults/check/running/stages.py:retire_lane": "`run_all` raises the task's failure",
     "argosy/_faults/check/temporary/installer.py:install": "`accompany` raises the task's failure",
     "argosy/_sdk/process.py:_send": "waiting on a queue or an event cannot fail",
     "argosy/_faults/simulation/study/worker.py:main": "the thread only waits for its parent to go",
