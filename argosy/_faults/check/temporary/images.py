@@ -187,16 +187,35 @@ class GivenImages:
 
 def list_references(value: Any) -> Iterator[str]:
     """Yield the images of all pod specs within a value, however deep their kind nests them."""
+    return (image for image, _ in _list_uses(value))
+
+
+def describe_unused_builds(objects: Sequence[JsonObject], local: Sequence[str]) -> Iterator[str]:
+    """Say which of Docker's or Podman's images are pulled all the same, so that another build may be tested."""
+    uses = {(normalize_image_name(image), policy) for image, policy in _list_uses(objects)}
+    for each in local:
+        name = normalize_image_name(each)
+        if (name, "Always") in uses or ((name, "") in uses and name.endswith(":latest")):
+            yield (
+                f"{each} has the pull policy Always, so its pods run the registry's build, and not the one on this "
+                f"machine; to test that one, pass --image {each}"
+            )
+
+
+def _list_uses(value: Any) -> Iterator[tuple[str, str]]:
+    """Yield each image with its pull policy, which is empty if it is left to the default."""
     if isinstance(value, list | tuple):
         for each in value:
-            yield from list_references(each)
+            yield from _list_uses(each)
     elif isinstance(value, dict):
         image = value.get("image") if "name" in value else None
-        if isinstance(image, dict):
-            image = image.get("reference")  # That of a volume.
+        policy = value.get("imagePullPolicy")
+        if isinstance(image, dict):  # That of a volume.
+            policy = image.get("pullPolicy")
+            image = image.get("reference")
         if image and isinstance(image, str):
-            yield image
-        yield from list_references(list(value.values()))
+            yield image, str(policy or "")
+        yield from _list_uses(list(value.values()))
 
 
 def _is_custom(obj: JsonObject) -> bool:

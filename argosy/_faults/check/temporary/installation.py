@@ -229,6 +229,7 @@ class Installed:
         self.targets = self._order.targets or staying or self.targets
         installer = Installer(cluster, client, new.sources, new.vetting, self._shared, self._order.recovery_timeout_s)
         local = await new.images.find_local_images(new.sources.objects)
+        self._logbook.notes += images.describe_unused_builds(new.sources.objects, local)
         side = upgrading.Side(new.sources, new.images, installer, local)
         self.deployer = upgrading.Upgrader(cluster, client, old, side, new.holds)
 
@@ -274,6 +275,7 @@ class Installed:
         if access:
             await stack.enter_async_context(access.restrict(cluster.name, self._logbook, cluster.progress))
         local = await given.find_local_images(sources.objects)
+        self._logbook.notes += images.describe_unused_builds(sources.objects, local)
         is_loaded = is_reused and await kept.drop_images(cluster, given, local)
         if archives := [*(() if is_loaded else given.archives), *local]:
             cluster.progress.say(f"Loading {', '.join([*(() if is_loaded else self._installation.images), *local])}")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy._faults.check.temporary.images import GivenImages
+from argosy._faults.check.temporary.images import GivenImages, describe_unused_builds
 from argosy._kube.objects.types import JsonObject
 from argosy.deploy.faults.fault import FaultError
 
@@ -87,3 +87,21 @@ def test_an_image_that_nothing_could_run_is_rejected_at_once(tmp_path: Path) -> 
 def test_two_builds_cannot_have_one_name(tmp_path: Path) -> None:
     with pytest.raises(FaultError, match="two different builds"):
         give(tmp_path, {"old": ["api:2"]}, {"new": ["api:2"]})
+
+
+@pytest.mark.parametrize(
+    ("image", "policy", "local", "is_pulled"),
+    [
+        ("api:2", "Always", "api:2", True),
+        ("api", None, "api:latest", True),
+        ("api:latest", "IfNotPresent", "api:latest", False),
+        ("api:2", None, "api:2", False),
+        ("api:2", "Always", "db:2", False),
+    ],
+)
+def test_a_local_build_that_a_pull_replaces_is_named(
+    image: str, policy: str | None, local: str, *, is_pulled: bool
+) -> None:
+    user = pod(image, "") | {"status": {}}
+    user["spec"]["containers"][0]["imagePullPolicy"] = policy
+    assert [f"--image {local}" in each for each in describe_unused_builds([user], [local])] == [True] * is_pulled
