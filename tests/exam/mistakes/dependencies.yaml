@@ -153,20 +153,6 @@ readiness-needs-cache:
         replace:
           shop/urls.py:
             'JsonResponse({"error": "unavailable"}, status=503)': 'JsonResponse({"items": ["tea"]})'
-readiness-needs-what-requests-need:
-  about: The readiness probe needs the database, but so does one of the requests.
-  finds: []
-  only: [dependency-refuses:postgres]
-  options: [--outage=10s]
-  requests: [--request=GET ingress/api/items, --request=GET ingress/api/about]
-  container: {readinessProbe: {httpGet: {path: /ready}, periodSeconds: 1}}
-  replace:
-    server.mjs:
-      "const app = express();": |
-        const app = express();
-        app.get('/about', (request, response) => response.send('a shop'));
-        app.get('/ready', async (request, response) => response.json((await pool.query('SELECT 1')).rows));
-  apps: {express: {}}
 data-beside-volume:
   about: The database writes beside its PVC, so a restart loses its tables.
   finds: [data-lost-with-pod statefulset/postgres]

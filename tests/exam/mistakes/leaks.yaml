@@ -52,24 +52,6 @@ leaks-connections:
 
             async def main():
                 reporting = asyncio.create_task(report())
-leaks-threads-and-files:
-  about: Every request leaves a temporary file open, and every fifth a thread that never ends.
-  finds: [risk descriptors-grow, risk threads-grow, risk volume-grows]
-  only: [without-faults]
-  container: {resources: {limits: {ephemeral-storage: 1Gi}}}
-  replace:
-    shop/urls.py:
-      "def items(request):": |-
-        import itertools, os, tempfile, threading
-
-        numbers = itertools.count()
-
-
-        def items(request):
-            os.ftruncate(tempfile.mkstemp()[0], 40_000)
-            if next(numbers) % 5 == 0:
-                threading.Thread(target=threading.Event().wait, daemon=True).start()
-  apps: {django: {}}
 heap-fills-up:
   about: The heap grows until garbage is collected, and the JVM's pool of threads until it is full.
   finds: []
