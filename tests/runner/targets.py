@@ -54,6 +54,7 @@ SOAK_GROUPS = (
     SoakGroup("pod-matrix", ("tests/e2e/faults/test_pod_matrix.py",)),
     SoakGroup("killed-runs", ("tests/e2e/faults/test_killed_runs.py",), parts=2),
     SoakGroup("small-servers", ("tests/e2e/faults/test_small_servers.py",), parts=5),
+    SoakGroup("check-pages", ("tests/e2e/faults/test_check_pages.py",)),
     SoakGroup("faults", ("tests/e2e/faults",)),
     SoakGroup("network", ("tests/e2e/network",)),
     SoakGroup("operators", ("tests/e2e/operators",)),

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.spec.cluster import list_clusters
+from tests.pages.checks import list_shown_checks
 from tests.tools import helm
 
 FILES = Path(__file__).with_name("production")
@@ -133,8 +134,8 @@ def test_the_example_chart_is_checked_on_two_clusters_and_judged_again(tmp_path:
 def test_the_examples_second_version_breaks_the_first_and_cannot_be_rolled_back(tmp_path: Path) -> None:
     argosy = [sys.executable, "-m", "argosy.cli"]
     subprocess.run([*argosy, "examples", ".", "shop"], cwd=tmp_path, check=True, capture_output=True)
-    values = "--values=shop/fixed.yaml", "--values=shop/v2.yaml", "--set=replicas=2"
-    done = check(tmp_path, "-f", "shop", *values, "--from-set=version=1", "--only=upgrade")
+    (example,) = (each for each in list_shown_checks("README.md") if "--from-set" in each.words)
+    done = check(tmp_path, *example.words, "--set=replicas=2")
     assert done.returncode == 1, done.stderr + done.stdout
     result = json.loads(done.stdout)
     causes = {each["rule"]: each["cause"] for each in result["scenarios"][0]["findings"]}
