@@ -6,6 +6,24 @@ one-replica:
   apps:
     go: {only: [pod-kill:front]}
     chat: {only: [pod-kill]}
+keda-keeps-replicas:
+  about: The Deployment leaves its replicas to KEDA, and a Kafka topic has replicas that are no pods.
+  finds: []
+  only: [pod-kill:front]
+  workload: {spec: {replicas: null}}
+  values:
+    objects:
+      scaler: |
+        apiVersion: keda.sh/v1alpha1
+        kind: ScaledObject
+        metadata: {name: front}
+        spec:
+          scaleTargetRef: {name: front}
+          minReplicaCount: 2
+          triggers: [{type: aws-sqs-queue, metadata: {queueURL: orders, awsRegion: eu-west-1}}]
+      topic: |
+        {apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: orders}, spec: {replicas: 3}}
+  apps: {go: {}}
 recreate:
   about: The rollout stops all pods first.
   finds: [recreate-strategy]

@@ -442,6 +442,9 @@ job-has-failed.php:
   - "without-faults: failed"
   findings:
   - job-fails job/seed
+keda-keeps-replicas.go:
+  grade: passed
+  verdict: passed
 keeps-dead-cache-connection.express:
   grade: right cause
   verdict: failed
