@@ -61,7 +61,7 @@ async def search_for_leaks(bench: Bench) -> LeakFacts:
         begun_s, fast = bench.now(), [each for each in suspects if each.needs_requests]
         if slow := [each for each in suspects if not each.needs_requests]:
             await _examine(bench, slow, needs_requests=False)
-            growing = {each.key for each in list_suspects(log.list_series(begun_s), log.is_calm)}
+            growing = {each.key for each in list_suspects(log.list_series(begun_s), lambda *_: True)}
             fast = [each for each in fast if each.key in growing]
         if fast:
             await _examine(bench, fast, needs_requests=True)

@@ -21,7 +21,6 @@ leaks-memory:
               def items(request):
                   recent.append(b"x" * 50_000)
     grpc:  # Its calls may write, so the check sends no more of them, and watches for longer.
-      corrected: {}
       replace:
         server.py:
           "        self.pool = pool": "        self.pool, self.seen = pool, []"
@@ -41,7 +40,7 @@ leaks-connections:
           "const app = express();": |
             setInterval(() => new pg.Client(pool.options).on('error', () => {}).connect().catch(() => {}), 2000).unref();
             const app = express();
-    grpc:  # That of leaks-memory is its corrected variant too.
+    grpc:
       replace:
         server.py:
           "async def main():": |
