@@ -476,6 +476,11 @@ keeps-failed-requests.django:
   - risk memory-grows deployment/web
   - risk one-replica statefulset/postgres
   - risk volume-grows deployment/web
+leaks-connections+corrected.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
 leaks-connections.express:
   grade: right cause
   verdict: passed
@@ -841,6 +846,11 @@ publishes-unready-pods.go:
   - "rollout: failed"
   findings:
   - publishes-unready-pods deployment/front
+readiness-needs-cache+corrected.django:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
 readiness-needs-cache+corrected.express:
   grade: passed
   verdict: passed
