@@ -42,7 +42,16 @@ class _Command(GroupedFlagsCommand):
     headings = {  # The base class declares it as a class variable.
         f"{heading} options": " ".join(each.flag for each in _FLAGS if each.heading == heading)
         + (" --help" if heading == "General" else "")
-        for heading in ("Request", "Temporary cluster", "Chart", "Released version", "Scenario", "File", "General")
+        for heading in (
+            "Request",
+            "Temporary cluster",
+            "Chart",
+            "Released version",
+            "Scenario",
+            "Selection",
+            "File",
+            "General",
+        )
     }
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:

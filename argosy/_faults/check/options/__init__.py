@@ -28,6 +28,7 @@ _cluster: Final = partial(option, heading="Temporary cluster")
 _chart: Final = partial(_cluster, heading="Chart")
 _released: Final = partial(option, heading="Released version")
 _scenario: Final = partial(option, heading="Scenario")
+_selection: Final = partial(option, heading="Selection")
 _output: Final = partial(option, is_replayed=False)
 _EVENTUALLY: Final = Option(
     "--eventually", (), "A request that must succeed for each {key} that the --request before it has written.",
@@ -40,7 +41,7 @@ MAX_DOWNTIME: Final = Option(
     description="How long this singleton may have no serving pod, such as 30s. By default, it only has to recover.",
 )  # fmt: skip
 SKIP_REASON: Final = Option(
-    "--skip-reason", "", "Why the --skip before it is left out.", metavar="TEXT", heading="Scenario", key="reason",
+    "--skip-reason", "", "Why the --skip before it is left out.", metavar="TEXT", heading="Selection", key="reason",
     description="Why it is left out. The report repeats this.", is_required=True,
 )  # fmt: skip
 
@@ -203,17 +204,17 @@ class CheckOptions:
     singletons: Sequence[Singleton] = _scenario(
         "--singleton", (), "A workload with one pod, whose restart may interrupt requests but must end by itself.",
         Kind.SINGLETONS, "WORKLOAD", key="singletons", first_key="workload", followers=[MAX_DOWNTIME])
-    only: Sequence[str] = _scenario(
+    only: Sequence[str] = _selection(
         "--only", (), "Run only this scenario, such as rollout or dependency-hangs:db. The guide and any wrong name "
         "list them.", Kind.SCENARIOS, "KIND[:SUBJECT]")
-    skip: Sequence[Skip] = _scenario(
+    skip: Sequence[Skip] = _selection(
         "--skip", (), "Leave out this scenario, such as scale-down or rollout:admin.", Kind.SKIPS, "KIND[:SUBJECT]",
         first_key="scenario", followers=[SKIP_REASON], adds_to_file=True,
         description="The scenarios that are left out, each with a reason.")
-    failed: bool = _scenario(
+    failed: bool = _selection(
         "--failed", False, "Run only what failed or was inconclusive in the last saved run.", is_in_file=False,
         is_replayed=False)
-    shard: Shard | None = _scenario(  # noqa: RUF009
+    shard: Shard | None = _selection(  # noqa: RUF009
         "--shard", "", "Run only this share of the scenarios, such as 1/3. `argosy judge` gives the verdict for all.",
         Kind.SHARD, "K/N", is_in_file=False, is_replayed=False)
     learnt: Sequence[str] = _scenario(

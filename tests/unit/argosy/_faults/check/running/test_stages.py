@@ -126,6 +126,7 @@ class Machine:
             patch.setattr(attempts, "read_last_words", AsyncMock(return_value={}))
             patch.setattr(attempts, "find_exchanges", AsyncMock(return_value=[]))
             patch.setattr(attempts, "await_recovery", AsyncMock())
+            patch.setattr(attempts, "await_last_looks", AsyncMock())
             patch.setattr(attempts, "repair", AsyncMock())
             patch.setattr(stages, "complete_topology", AsyncMock())
             shared, orders = Shared(Logbook(API)), stages.Orders(Policy(), Learnt(), True, lambda *_: "")
