@@ -47,6 +47,7 @@ error-reply-counts-as-done:
           carrier:
             kind: Deployment
             spec: {replicas: 2}
+            pod: {terminationGracePeriodSeconds: 5}
             isSpread: true
             pdb: {maxUnavailable: 1}
             service: {ports: [{name: http, port: 8080}]}

@@ -57,7 +57,6 @@ retry-storm:
               const server =
     django:
       requests: [--request=GET ingress/web/stock]
-      container: &many-threads {env: {GUNICORN_CMD_ARGS: {value: --threads=40}}}
       values: &python-stock
         files:
           stock.py: |
@@ -106,6 +105,7 @@ retry-storm:
             containers:
               stock: {command: [python3, /app/stock.py], readinessProbe: *listens}
       replace:
+        gunicorn.conf.py: &many-threads {threads = 8: threads = 40}
         shop/urls.py:
           "urlpatterns = [": |
             from urllib.request import urlopen
@@ -122,9 +122,9 @@ retry-storm:
 
             urlpatterns = [path("stock", stock),
       corrected:
-        container: *many-threads
         values: *python-stock
         replace:
+          gunicorn.conf.py: *many-threads
           shop/urls.py:
             "urlpatterns = [": |
               from urllib.request import urlopen
