@@ -85,6 +85,7 @@ async def _run_scenario(bench: Bench, evidence: Evidence) -> None:
     await bench.read_facts(evidence)
     evidence.fault_s = bench.now()
     async with contextlib.AsyncExitStack() as stack:
+        stack.enter_context(bench.usage.mark_fault(bench.now))  # Pools and heaps grow under load, which is no leak.
         capacity = await find_capacity(bench, stack, names, path, dependency.workloads)
         evidence.own, evidence.healed_s = OverloadFacts(capacity), bench.now()
         steady = len(names) * bench.traffic.rate_of_each
