@@ -72,6 +72,7 @@ Metrics and health endpoints: cluster/test_monitoring.py::test_scrape_target_exp
 
 # Testing tools
 pytest plugin and Python SDK: cluster/test_plugin.py::test_failure_is_explained_and_logs_are_kept_on_a_reused_cluster
+jobs.run: api/test_client_jobs.py::test_files_go_in_and_come_back_after_a_failure
 Templates: cluster/test_templates.py::test_copies_work_at_once_and_share_only_their_images
 Operator framework: operators/test_generated_project.py::test_its_tests_pass
 Fault injection: testing/faults.md
@@ -81,6 +82,8 @@ Clock skew: faults/test_pod_clocks.py::test_a_skew_reaches_running_executed_and_
 HTTP faults: faults/test_http.py::test_faults_on_a_server_apply_through_its_service_and_heal
 API faults: testing/faults.md
 argosy check: faults/test_check.py::test_a_liveness_probe_that_needs_the_database_is_found_and_its_fix_is_tried
+Checks of charts: faults/test_check_charts.py::test_a_production_chart_is_installed_patched_and_logged_into
+Checks of changes: faults/test_check_charts.py::test_the_examples_second_version_breaks_the_first_and_cannot_be_rolled_back
 Chaos tests: faults/test_chaos_test.py::test_redis_without_fsync_loses_writes_in_the_power_cut
 Chaos Mesh: transcripts/chaos-mesh.md
 argosy explore: faults/test_explore.py::test_a_correct_operator_on_a_fixed_port_has_no_findings
