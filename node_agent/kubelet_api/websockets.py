@@ -33,7 +33,7 @@ async def translate(
     """Relay between the client and the runtime's connection until either ends. Raises HttpFailure before that."""
     if options is None:
         socket = await websocket.accept(request, PORT_FORWARD_TUNNEL_PROTOCOL)
-        await relay(websocket.SocketPipe(socket), upgraded.pipe().detach(), joins_messages=True)
+        await relay(websocket.SocketPipe(socket), upgraded.pipe().detach())
     else:
         protocol = upgraded.header(remotecommand.PROTOCOL_VERSION_HEADER.lower())
         try:

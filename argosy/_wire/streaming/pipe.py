@@ -7,14 +7,12 @@ import asyncio
 import contextlib
 import os
 import socket
-from collections.abc import Awaitable, Callable
 from typing import Final, Protocol
 
 from argosy._base.tasks import background
 
 CHUNK_BYTES: Final = 64 << 10
 MAX_READ_BYTES: Final = 512 << 10
-MAX_JOINED_READS: Final = 32
 BULK_BYTES: Final = 1 << 20
 """After receiving this much without sending anything, a connection is taken to carry a bulk transfer."""
 BULK_PAUSE_S: Final = 0.001
@@ -136,9 +134,7 @@ class _DetachedPipe:
                 return data
             self._previous = None
         await self._pacer.wait()
-        return self._pacer.count_read(
-            await asyncio.get_running_loop().sock_recv(self._socket, self._pacer.read_bytes)
-        )
+        return self._pacer.count_read(await asyncio.get_running_loop().sock_recv(self._socket, self._pacer.read_bytes))
 
     async def write(self, data: bytes) -> None:
         self._pacer.count_write()
@@ -175,21 +171,16 @@ class _HijackedProtocol(asyncio.StreamReaderProtocol):
         asyncio.get_running_loop().call_soon(self._previous.connection_lost, exc)
 
 
-async def relay(one: Pipe, two: Pipe, *, joins_messages: bool = False) -> None:
-    """Copy bytes both ways until either side ends, then close both. Data sent before the EOF is delivered.
+async def relay(one: Pipe, two: Pipe) -> None:
+    """Copy bytes both ways until either side ends, then close both. Data sent before the EOF is delivered."""
 
-    With `joins_messages`, the small reads of `one` that are ready together are written to `two` together.
-    """
-
-    async def forward(source: Pipe, target: Pipe, copy: Callable[[Pipe, Pipe], Awaitable[None]]) -> None:
+    async def forward(source: Pipe, target: Pipe) -> None:
         with contextlib.suppress(OSError):
-            await copy(source, target)
+            await _copy(source, target)
             await target.close_write()
 
     with contextlib.closing(two), contextlib.closing(one):
-        await background.wait_first(
-            forward(one, two, _copy_joined if joins_messages else _copy), forward(two, one, _copy)
-        )
+        await background.wait_first(forward(one, two), forward(two, one))
 
 
 async def relay_session(client: Pipe, backend: Pipe) -> None:
@@ -220,31 +211,6 @@ async def relay_session(client: Pipe, backend: Pipe) -> None:
 async def _copy(source: Pipe, target: Pipe) -> None:
     while data := await source.read():
         await target.write(data)
-
-
-async def _copy_joined(source: Pipe, target: Pipe) -> None:
-    """Copy like `_copy`. kubectl sends each field of a SPDY frame as a message, and each write wakes the runtime."""
-    queue = asyncio.Queue[bytes](MAX_JOINED_READS)
-
-    async def read() -> None:
-        try:
-            while data := await source.read():
-                await queue.put(data)
-                if len(data) > CHUNK_BYTES:  # This bounds the queue's bytes.
-                    await queue.join()
-        except OSError:
-            await queue.join()
-            raise
-        await queue.join()
-
-    async def write() -> None:
-        while True:
-            parts = [await queue.get(), *(queue.get_nowait() for _ in range(queue.qsize()))]
-            await target.write(b"".join(parts))
-            for _ in parts:
-                queue.task_done()
-
-    await background.wait_first(read(), write())
 
 
 async def _discard(source: Pipe, quiet_s: float | None) -> None:

@@ -249,7 +249,7 @@ async def _port_forward(
     upstream = await nodes.upgrade_connection(dialer, node, pod, path, "portforward", headers, "POST")
     try:
         socket = await _accept(request, protocol)
-        await relay(websocket.SocketPipe(socket), upstream.pipe(), joins_messages=True)
+        await relay(websocket.SocketPipe(socket), upstream.pipe())
         await socket.close()
     finally:
         upstream.close()

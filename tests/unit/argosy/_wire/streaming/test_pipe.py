@@ -75,38 +75,3 @@ def test_a_connection_that_was_reset_fails_with_an_os_error(run) -> None:
             await near.close_write()
 
     run(test())
-
-
-class Messages:
-    """A pipe whose messages are all ready, and which then ends or fails. Without any, it stays silent."""
-
-    def __init__(self, *messages: bytes | OSError) -> None:
-        self._messages = list(messages)
-        self.written: list[bytes] = []
-
-    async def read(self) -> bytes:
-        if not self._messages:
-            await asyncio.Event().wait()
-        if isinstance(message := self._messages.pop(0), OSError):
-            raise message
-        return message
-
-    async def write(self, data: bytes) -> None:
-        await asyncio.sleep(0)
-        self.written.append(data)
-
-    async def close_write(self) -> None:
-        pass
-
-    def close(self) -> None:
-        pass
-
-
-@pytest.mark.parametrize("end", [b"", ConnectionResetError()])
-def test_joined_messages_all_arrive_in_order_and_in_bounded_writes(end: bytes | OSError) -> None:
-    small, large = [bytes([number]) for number in range(100)], bytes(pipe.CHUNK_BYTES + 1)
-    target = Messages()
-    asyncio.run(pipe.relay(Messages(*small, large, large, b"last", end), target, joins_messages=True))
-    assert b"".join(target.written) == b"".join([*small, large, large, b"last"])
-    assert len(target.written[0]) == pipe.MAX_JOINED_READS
-    assert max(map(len, target.written)) < 2 * len(large)
