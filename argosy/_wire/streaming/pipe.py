@@ -134,7 +134,9 @@ class _DetachedPipe:
                 return data
             self._previous = None
         await self._pacer.wait()
-        return self._pacer.count_read(await asyncio.get_running_loop().sock_recv(self._socket, self._pacer.read_bytes))
+        return self._pacer.count_read(
+            await asyncio.get_running_loop().sock_recv(self._socket, self._pacer.read_bytes)
+        )
 
     async def write(self, data: bytes) -> None:
         self._pacer.count_write()

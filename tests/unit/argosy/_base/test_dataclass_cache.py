@@ -35,7 +35,7 @@ def test_a_second_process_compiles_nothing_and_keeps_its_own_defaults(
         second().port = 1
 
 
-@pytest.mark.parametrize("kept_bytes", [0, 4, 5, 100, -1])
+@pytest.mark.parametrize("kept_bytes", [0, 4, 9, 14, 100, -1])
 def test_a_damaged_file_is_replaced(path: Path, kept_bytes: int) -> None:
     create(path)
     whole = path.read_bytes()
