@@ -60,3 +60,35 @@ heap-fills-up:
       only: [without-faults]
       container: {resources: {limits: null}}  # V8 then lets its heap grow most.
     java: {only: [without-faults]}
+leaks-threads-and-files:
+  about: Every request leaves a temporary file open, and every fifth a thread that never ends.
+  finds: [risk descriptors-grow, risk threads-grow, risk volume-grows]
+  only: [without-faults]
+  container: {resources: {limits: {ephemeral-storage: 1Gi}}}
+  replace:
+    shop/urls.py:
+      "def items(request):": |-
+        import itertools, os, tempfile, threading
+
+        numbers = itertools.count()
+
+
+        def items(request):
+            os.ftruncate(tempfile.mkstemp()[0], 40_000)
+            if next(numbers) % 5 == 0:
+                threading.Thread(target=threading.Event().wait, daemon=True).start()
+  apps: {django: {}}
+readiness-needs-what-requests-need:
+  about: The readiness probe needs the database, but so does one of the requests.
+  finds: []
+  only: [dependency-refuses:postgres]
+  options: [--outage=10s]
+  requests: [--request=GET ingress/api/items, --request=GET ingress/api/about]
+  container: {readinessProbe: {httpGet: {path: /ready}, periodSeconds: 1}}
+  replace:
+    server.mjs:
+      "const app = express();": |
+        const app = express();
+        app.get('/about', (request, response) => response.send('a shop'));
+        app.get('/ready', async (request, response) => response.json((await pool.query('SELECT 1')).rows));
+  apps: {express: {}}

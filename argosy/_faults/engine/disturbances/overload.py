@@ -187,6 +187,8 @@ def _allow(evidence: Evidence) -> Iterator[Allowance]:
 def _judge_load(evidence: Evidence) -> Judgement[Failure]:
     """Require that the application was the bottleneck, and bore the load until the freeze."""
     facts = evidence.read_own(OverloadFacts)
+    if evidence.gap and evidence.is_overloaded:
+        return blame_load(evidence.gap)
     if facts.is_unsteady:
         return blame_load(f"requests failed at {SHARE:.0%} of the rate that had just been served")
     if facts.capacity.is_level and not facts.capacity.is_own:

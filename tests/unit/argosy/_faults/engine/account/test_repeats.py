@@ -61,6 +61,13 @@ def test_a_storm_is_counted_so_that_a_busy_machine_does_not_explain_it(calls: in
     assert judge("overload", requests, calls=[growth], **fields)[:2] == verdict
 
 
+@pytest.mark.parametrize(("is_overloaded", "outcome"), [(False, "not covered"), (True, "inconclusive")])
+def test_a_capacity_that_a_busy_machine_has_lowered_is_no_reason_to_leave_overload_out(
+    is_overloaded: bool, outcome: str
+) -> None:
+    assert judge("overload", dependency=DB, gap="it leaves no room", is_overloaded=is_overloaded)[0] == outcome
+
+
 def test_no_fault_excuses_a_broken_once() -> None:
     doubled = [Write("7", request(NAME, 104.0, 0.1), TWICE.name, last_read=TWICE)]
     fields = {"dependency": DB, "dependencies": [DB], "serving": {NAME: ["deployment/api"]}}
