@@ -5,7 +5,6 @@ import contextlib
 import copy
 import functools
 import itertools
-import math
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -18,6 +17,7 @@ from argosy._faults.engine.traffic import command, eventually, probed
 from argosy._faults.engine.traffic.interface import Flow, Load, Pace, Traffic, Written
 from argosy._faults.engine.traffic.ledger import Ledger
 from argosy.deploy.faults.fault import FaultError
+from argosy.deploy.faults.pods.probe import MAX_IN_FLIGHT
 from argosy.deploy.faults.pods.probe_request import read_body
 
 PROTOCOLS: Final[tuple[Callable[[Written], Traffic | None], ...]] = (
@@ -202,9 +202,8 @@ class Sending:
 
     def start_load(self, names: Collection[str], rate: float, max_in_flight: int = 0) -> Burst:
         """Send some of `reads` at a further rate. This blocks. Raises FaultError."""
-        # A probe with a limit is left out of the cluster's recording, so this one has a limit that it cannot reach.
-        places = max_in_flight or math.ceil(2 * rate * self._pace.timeout_s)
-        pace = replace(self._pace, rate=rate, max_in_flight=places)
+        # A probe with a limit is left out of the cluster's recording, so this one has at least the highest.
+        pace = replace(self._pace, rate=rate, max_in_flight=max_in_flight or MAX_IN_FLIGHT * len(names))
         return Burst(pace, {name: self._requests[name] for name in names})
 
     @property
