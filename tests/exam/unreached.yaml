@@ -22,6 +22,7 @@ No mistake aims at it yet, or its mistake is explained by a more exact rule:
   - cause job-lost-on-dead-connection
   - cause needs-more-cpu
   - cause needs-more-memory
+  - cause no-operator
   - cause probe-restarts-container
   - cause sent-to-lost-pods
   - cause slow-pre-stop

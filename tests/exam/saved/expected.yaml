@@ -333,14 +333,66 @@ drain-evicts-all.php:
   - all-pods-evicted deployment/web
   risks:
   - risk not-spread deployment/web
-error-reply-counts-as-done.ruby:
-  grade: missed
+error-reply-counts-as-done+corrected.celery:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/rabbitmq
+  - risk one-replica statefulset/redis
+error-reply-counts-as-done+corrected.ruby:
+  grade: passed
   verdict: passed
   risks:
   - risk one-replica statefulset/postgres
+error-reply-counts-as-done.celery:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "dependency-errors: failed"
+  findings:
+  - dropped-on-error deployment/worker with carrier
+  risks:
+  - risk one-replica statefulset/rabbitmq
+  - risk one-replica statefulset/redis
+error-reply-counts-as-done.ruby:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "dependency-errors: failed"
+  findings:
+  - dropped-on-error deployment/worker with carrier
+  risks:
+  - risk one-replica statefulset/postgres
+every-job-runs-twice+corrected.celery:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/rabbitmq
+  - risk one-replica statefulset/redis
+every-job-runs-twice+corrected.ruby:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+every-job-runs-twice.celery:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "without-faults: failed"
+  findings:
+  - repeated-work deployment/worker
+  risks:
+  - risk one-replica statefulset/rabbitmq
+  - risk one-replica statefulset/redis
 every-job-runs-twice.ruby:
-  grade: inconclusive
-  verdict: inconclusive
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "without-faults: failed"
+  findings:
+  - repeated-work deployment/worker
+  risks:
+  - risk one-replica statefulset/postgres
 exits-during-requests.php:
   grade: right cause
   verdict: failed
@@ -983,15 +1035,110 @@ responds-before-storing.ruby:
   - accepted-before-stored deployment/web
   risks:
   - risk one-replica statefulset/postgres
-retry-storm.express:
-  grade: caught otherwise
+retries-an-insert+corrected.django:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+retries-an-insert+corrected.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk one-replica statefulset/redis
+retries-an-insert.django:
+  grade: right cause
   verdict: failed
   not passed:
-  - "burst: failed"
+  - "replies-lost: failed"
   findings:
-  - no-reconnection deployment/api
+  - repeated-work deployment/web with postgres
   risks:
-  - risk one-replica deployment/stock
+  - risk one-replica statefulset/postgres
+retries-an-insert.express:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "replies-lost: failed"
+  findings:
+  - repeated-work deployment/api with postgres
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk one-replica statefulset/redis
+retries-at-once+corrected.django:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+retries-at-once+corrected.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk one-replica statefulset/redis
+retries-at-once.django:
+  grade: right cause
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk retries-multiply deployment/web
+retries-at-once.express:
+  grade: right cause
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk one-replica statefulset/redis
+  - risk retries-multiply deployment/api
+retries-without-idempotency-key+corrected.celery:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/rabbitmq
+  - risk one-replica statefulset/redis
+retries-without-idempotency-key+corrected.ruby:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+retries-without-idempotency-key.celery:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "replies-lost: failed"
+  findings:
+  - repeated-work deployment/worker with carrier
+  risks:
+  - risk one-replica statefulset/rabbitmq
+  - risk one-replica statefulset/redis
+retries-without-idempotency-key.ruby:
+  grade: right cause
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk repeated-work deployment/worker
+retry-storm+corrected.django:
+  grade: passed
+  verdict: passed
+retry-storm+corrected.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/redis
+retry-storm.django:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "overload: failed"
+  findings:
+  - retry-storm deployment/web with stock
+retry-storm.express:
+  grade: right cause
+  verdict: failed
+  not passed:
+  - "overload: failed"
+  findings:
+  - retry-storm deployment/api with stock
+  risks:
   - risk one-replica statefulset/redis
 route-is-down.php:
   grade: rightly refused
