@@ -562,6 +562,14 @@ leaks-memory.grpc:
   risks:
   - risk memory-grows deployment/catalog
   - risk one-replica statefulset/postgres
+leaks-threads-and-files.django:
+  grade: right cause
+  verdict: passed
+  risks:
+  - risk descriptors-grow deployment/web
+  - risk one-replica statefulset/postgres
+  - risk threads-grow deployment/web
+  - risk volume-grows deployment/web
 liveness-needs-database.django:
   grade: right cause
   verdict: failed
@@ -937,6 +945,12 @@ readiness-needs-optional-cache.express:
   - readiness-needs-dependency deployment/api with redis
   risks:
   - risk one-replica statefulset/postgres
+readiness-needs-what-requests-need.express:
+  grade: passed
+  verdict: passed
+  risks:
+  - risk one-replica statefulset/postgres
+  - risk one-replica statefulset/redis
 ready-before-warm+accepted.php:
   grade: right cause
   verdict: failed
