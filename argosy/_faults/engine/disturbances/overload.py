@@ -144,6 +144,7 @@ async def _freeze_under_load(
         timeout_s
     )
     after = None if evidence.has_recovered else (max(evidence.healed_s, bench.now() - LATEST_S), bench.now())
+    await bench.wait_for_responses(bench.now())  # Requests that still wait have made calls too.
     spans = (frozen_s - WINDOW_S, frozen_s), (frozen_s, evidence.healed_s), after
     evidence.calls = list(compare_calls(bench, dependency, *spans, extra_rate=rate if load else 0.0))
 
