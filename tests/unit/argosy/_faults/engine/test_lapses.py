@@ -8,6 +8,7 @@ import pytest
 
 from argosy._faults.engine.bench import Bench
 from argosy._faults.engine.caveats import collect_caveats
+from argosy._faults.engine.usage_log import UsageLog
 from argosy._faults.injection import Injected
 from argosy.deploy.faults.fault import Fault
 from argosy.deploy.faults.pods.injected import InjectedPodFault
@@ -21,7 +22,8 @@ def find_lapse(handle: object) -> str:
         await heal()
 
     async def run() -> None:
-        bench = SimpleNamespace(application=SimpleNamespace(journal=SimpleNamespace(insist=insist)))
+        application = SimpleNamespace(journal=SimpleNamespace(insist=insist))
+        bench = SimpleNamespace(application=application, usage=UsageLog(), now=float)
         async with Bench.inject(bench, lambda: handle):
             pass
 

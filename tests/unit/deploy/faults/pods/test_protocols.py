@@ -205,7 +205,7 @@ def test_descriptors_need_not_list_their_imports_but_must_have_them() -> None:
     files, codec = text_format.Parse(AS_FROM_NODE, descriptor_pb2.FileDescriptorSet()), Codec("/shop.Catalog/Put")
     codec.learn([files.SerializeToString()])
     body = b'{"price": {"units": 3}, "extra": "tea"}'
-    assert codec.has_texts(codec.encode(body), [body])
+    assert codec.to_json(codec.encode(body)) == body
     del files.file[2]
     with pytest.raises(FaultError, match=r"incomplete: .*common\.Money"):
         codec.learn([files.SerializeToString()])
