@@ -63,14 +63,17 @@ def _is_on_path(topology: Topology, dependency: Dependency) -> bool:
 
 
 def _list_reads(bench: Bench, evidence: Evidence) -> list[str]:
-    assert evidence.dependency is not None
-    affected = bench.topology.list_affected(evidence.dependency)
-    return [each for each in bench.traffic.reads if not affected.isdisjoint(bench.topology.serving.get(each, ()))]
+    dependency = evidence.dependency
+    assert dependency is not None
+    affected = bench.topology.list_affected(dependency)
+    reads = (each for each in bench.traffic.reads if not affected.isdisjoint(bench.topology.serving.get(each, ())))
+    # No request needs a cache, but its loss sends the whole load to what is behind it.
+    return [each for each in reads if dependency.is_optional or evidence.learnt.may_need(each, dependency.name)]
 
 
 def _find_obstacle(bench: Bench, evidence: Evidence) -> str | None:
     if not _list_reads(bench, evidence):
-        return "no request that leads to it is safe to repeat; pass a GET"
+        return "no request that needs it is safe to repeat; pass a GET"
     return skip_unused(bench, evidence)
 
 
@@ -123,26 +126,29 @@ async def _freeze_under_load(
     if earlier.share < MIN_SUCCESSES:
         evidence.own = OverloadFacts(evidence.read_own(OverloadFacts).capacity, is_unsteady=True)
         return
+
+    def has_returned(most_s: float) -> bool:
+        now = measure()
+        return now.share >= MIN_SUCCESSES and now.rate >= MIN_RETURN * earlier.rate and now.latency_s <= most_s
+
+    is_as_before = functools.partial(has_returned, 3 * earlier.latency_s + SLOWER_S)
     options = build_options(bench, dependency.namespace)
     async with bench.inject(
         *(functools.partial(bench.chaos.pod.pause, each, **options) for each in dependency.workloads)
     ):
         evidence.effective_s = bench.now()
         await bench.sleep(FREEZE_S, "while it is frozen")
+        if is_as_before() and not dependency.is_optional:
+            evidence.gap = "the requests that are safe to repeat did not wait for it; pass a GET that needs it"
         await bench.read_facts(evidence)
     evidence.healed_s = bench.now()
 
-    def has_returned(most_s: float) -> bool:
-        now = measure()
-        return now.share >= MIN_SUCCESSES and now.rate >= MIN_RETURN * earlier.rate and now.latency_s <= most_s
-
     await bench.sleep(WINDOW_S, "for the successes to return")
     # While requests still wait in a queue, that may yet grow until they fail. If it never does, they are only slow.
-    is_drained = functools.partial(has_returned, 3 * earlier.latency_s + SLOWER_S)
     patience_s = bench.settings.recovery_timeout_s
-    evidence.has_recovered = await bench.wait(is_drained, patience_s, "for the successes to return") or has_returned(
-        timeout_s
-    )
+    evidence.has_recovered = await bench.wait(
+        is_as_before, patience_s, "for the successes to return"
+    ) or has_returned(timeout_s)
     after = None if evidence.has_recovered else (max(evidence.healed_s, bench.now() - LATEST_S), bench.now())
     await bench.wait_for_responses(bench.now())  # Requests that still wait have made calls too.
     spans = (frozen_s - WINDOW_S, frozen_s), (frozen_s, evidence.healed_s), after
@@ -188,7 +194,7 @@ def _allow(evidence: Evidence) -> Iterator[Allowance]:
 def _judge_load(evidence: Evidence) -> Judgement[Failure]:
     """Require that the application was the bottleneck, and bore the load until the freeze."""
     facts = evidence.read_own(OverloadFacts)
-    if evidence.gap and evidence.is_overloaded:
+    if evidence.gap and evidence.is_overloaded and evidence.effective_s is None:
         return blame_load(evidence.gap)
     if facts.is_unsteady:
         return blame_load(f"requests failed at {SHARE:.0%} of the rate that had just been served")
