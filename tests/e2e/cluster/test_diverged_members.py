@@ -67,7 +67,13 @@ def test_minority_copy_is_kept_and_the_other_is_backed_up(
         for member in ("etcd-2", "etcd-3"):
             drop_restored_data(layout, member)
 
-        for line in (["start"], ["store remove", "etcd-1"], ["backup", f"{tmp_path}/any"]):
+        try:
+            cluster.argosy("start")
+        except CommandFailed as error:
+            assert COPIES.search(str(error))
+        else:  # A member is compared once it has started, and the other two may have made the cluster ready by then.
+            cluster.eventually(lambda: COPIES.search(cluster.argosy("status", check=False)))
+        for line in (["store remove", "etcd-1"], ["backup", f"{tmp_path}/any"]):
             assert COPIES.search(fail(cluster, *line)), line
         for command in ("status", "why"):
             assert COPIES.search(cluster.argosy(command, check=False)), command

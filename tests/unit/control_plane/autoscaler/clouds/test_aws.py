@@ -67,18 +67,19 @@ def test_instance_type_is_read_from_every_kind_of_launch_source(amazon: Aws, sca
 
 
 def test_unscalable_group_is_reported_and_does_not_block_others(amazon: Aws, tmp_path: Path) -> None:
+    # moto finds the start of a page only if the groups were added in the order of their names.
     amazon.add(
         "heavy",
         MixedInstancesPolicy=mixed_instances_policy("heavy", {"InstanceType": "m5.large", "WeightedCapacity": "2"}),
     )
-    amazon.add("typo", tags={**DISCOVERY_TAGS, f"{TEMPLATE_TAG_PREFIX}taint/dedicated": "true"})
     amazon.add("held")
     amazon.scaling.suspend_processes(AutoScalingGroupName="held", ScalingProcesses=["Launch"])
     amazon.add("narrow", tags={})
-    amazon.add("good")
+    amazon.add("typo", tags={**DISCOVERY_TAGS, f"{TEMPLATE_TAG_PREFIX}taint/dedicated": "true"})
+    amazon.add("usable")
     scaler = Scaler(amazon, tmp_path, nodes=("0:9:narrow",), node_group_auto_discovery=("asg:tag=cluster",))
     offer = scaler.look()
-    assert "good" in offer.groups and offer.problems == {
+    assert "usable" in offer.groups and offer.problems == {
         "heavy": "weighted capacity is not supported: its size must count instances",
         "typo": "its taint dedicated is 'true', expected VALUE:EFFECT with one of NoSchedule, PreferNoSchedule, "
         "NoExecute",
