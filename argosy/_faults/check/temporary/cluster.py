@@ -49,6 +49,12 @@ class Shape:
         flags = [*list_addon_flags(inventory), *list_process_flags(inventory)]
         return cls(choose_nodes(inventory, int(cpus), memory_bytes), flags)
 
+    def list_flags(self) -> list[str]:
+        """Return the flags of `argosy up`. Those of processes are all here, because any would replace the file's."""
+        # A node's cgroup gets at most the machine's memory, so only its kubelet can claim more.
+        memory = self.nodes.granted.get("memory")
+        return [*self.addon_flags, *([f"--flag=agent:--node-memory-bytes={memory}"] if memory else [])]
+
     def build_file(self, mounts: Sequence[JsonObject]) -> JsonObject:
         """Return the cluster's configuration."""
         granted = self.nodes.granted
@@ -57,9 +63,7 @@ class Shape:
         if "cpu" in granted:
             common["cpus"] = min(MAX_NODE_CPUS, granted["cpu"] // 1000)
         if "memory" in granted:
-            # A node's cgroup gets at most the machine's memory, so only its kubelet can claim more.
             common["memory"] = str(granted["memory"])
-            file["flags"] = {"agent": [f"--node-memory-bytes={granted['memory']}"]}
         return file | {"nodes": [{"labels": each, **common} for each in self.nodes.labels]}
 
 
@@ -90,7 +94,7 @@ class TemporaryCluster:
         """Create the cluster, at the second attempt if need be. Raises FaultError, MachineTrouble or Interrupted."""
         file, nodes = self.directory / "cluster.yaml", shape.nodes
         atomic_file.write_unsynced(file, json.dumps(shape.build_file(mounts)).encode())
-        flags = list(shape.addon_flags)
+        flags = shape.list_flags()
         if not installation.has_uplink:
             flags.append("--no-uplink")
         elif installation.allowed_hosts:  # Without a default route, `up` would leave the uplink out.
